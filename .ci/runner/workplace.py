@@ -65,12 +65,12 @@ class Workplace:
         else:
             for name, source in files.items():
                 shutil.copy(source, f"{self.program}/{name}")
+        # The warm-ups and the agents run as other users.
+        subprocess.run(["chmod", "-R", "a+rX", self.program], check=True)
         # The tests need not wait for the archive of regentctl, which works without it.
         subprocess.Popen(["bin/regentctl", "internal-warm-up"], cwd=self.program, umask=0o022)
         if subprocess.run(["bin/regent", "--version"], cwd=self.program, stdout=subprocess.DEVNULL, check=False).returncode:
             raise Mistake("'regent --version' failed, see above; no test was run")
-        # The agents may run as another user.
-        subprocess.run(["chmod", "-R", "a+rX", self.program], check=True)
         open(f"{self.program}/complete", "w", encoding="ascii").close()
 
     def _installation(self, consequence, *command):

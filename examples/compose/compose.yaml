@@ -26,7 +26,7 @@ x-cluster: &cluster | # a password must not contain '
     embedded:
       data_dir: /var/lib/postgresql/quorum
       secret: '${QUORUM_SECRET:?create the file .env as docs/installing.md shows}'
-      servers: {1: "n1:2888:3888:2181", 2: "n2:2888:3888:2181", 3: "n3:2888:3888:2181"}
+      servers: {1: "q1:2888:3888:2181", 2: "q2:2888:3888:2181", 3: "q3:2888:3888:2181"}
   restapi:
     listen: 0.0.0.0:8008
     authentication: {username: admin, password: '${RESTAPI_PASSWORD:?create the file .env as docs/installing.md shows}'}
@@ -59,6 +59,7 @@ services:
   n1:
     <<: *node
     hostname: n1
+    networks: {default: {}, quorum: {aliases: [q1]}}
     ports: ["127.0.0.1:5441:5432", "127.0.0.1:8011:8008"]
     volumes: ["n1:/var/lib/postgresql"]
     environment:
@@ -71,6 +72,7 @@ services:
   n2:
     <<: *node
     hostname: n2
+    networks: {default: {}, quorum: {aliases: [q2]}}
     ports: ["127.0.0.1:5442:5432", "127.0.0.1:8012:8008"]
     volumes: ["n2:/var/lib/postgresql"]
     environment:
@@ -83,6 +85,7 @@ services:
   n3:
     <<: *node
     hostname: n3
+    networks: {default: {}, quorum: {aliases: [q3]}}
     ports: ["127.0.0.1:5443:5432", "127.0.0.1:8013:8008"]
     volumes: ["n3:/var/lib/postgresql"]
     environment:
@@ -92,5 +95,8 @@ services:
         zookeeper: {embedded: {id: 3}}
         restapi: {connect_address: "n3:8008"}
         postgresql: {connect_address: "n3:5432"}
+
+# The embedded ZooKeeper has no TLS here, so it listens only on a network that no application joins.
+networks: {quorum: {internal: true}}
 
 volumes: {n1: {}, n2: {}, n3: {}}

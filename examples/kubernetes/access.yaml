@@ -1,4 +1,5 @@
-# The agents' RBAC permissions: read pods and Endpoints of this namespace, and change only those of this cluster.
+# The agents' RBAC permissions. Give each cluster a namespace of its own: whoever may label a pod or create Endpoints there
+# can pose as a member. `patch` on a pod also permits replacing its image.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: pg}

@@ -126,8 +126,9 @@
                   <linkTarget>../share/pgregent/bin/regentctl</linkTarget>
                 </data>
                 <data>
-                  <src>${project.basedir}/src/pgregent.service</src>
-                  <type>file</type>
+                  <src>${project.basedir}/src</src>
+                  <type>directory</type>
+                  <includes>*.service,*.timer</includes>
                   <mapper>
                     <type>perm</type>
                     <prefix>/lib/systemd/system</prefix>

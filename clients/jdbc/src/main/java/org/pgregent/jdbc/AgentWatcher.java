@@ -7,11 +7,16 @@ import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.net.http.HttpResponse.BodyHandlers;
+import java.net.http.HttpResponse.BodySubscriber;
+import java.net.http.HttpResponse.BodySubscribers;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Flow;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -35,10 +40,12 @@ final class AgentWatcher implements Runnable {
 
     private final HttpClient http;
     private final URI agent;
+    private final boolean tlsOnly;
     private final Consumer<Report> reports;
     private boolean failing;
 
-    AgentWatcher(HttpClient http, URI agent, Consumer<Report> reports) {
+    AgentWatcher(HttpClient http, URI agent, boolean tlsOnly, Consumer<Report> reports) {
+        this.tlsOnly = tlsOnly;
         this.http = http;
         this.agent = agent;
         this.reports = reports;
@@ -47,7 +54,8 @@ final class AgentWatcher implements Runnable {
     /** Sends a request with a time limit that, unlike {@link HttpRequest#timeout}, also covers the response body. */
     static HttpResponse<String> send(HttpClient http, HttpRequest request, Duration timeout)
             throws IOException, InterruptedException {
-        CompletableFuture<HttpResponse<String>> response = http.sendAsync(request, BodyHandlers.ofString());
+        CompletableFuture<HttpResponse<String>> response = http.sendAsync(
+                request, head -> new BoundedBody<>(BodySubscribers.ofString(StandardCharsets.UTF_8), false));
         try {
             return response.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
         } catch (ExecutionException e) {
@@ -97,7 +105,7 @@ final class AgentWatcher implements Runnable {
         Lines lines = new Lines();
         CompletableFuture<?> response = http.sendAsync(
                 HttpRequest.newBuilder(agent.resolve("regent/topology")).build(),
-                BodyHandlers.fromLineSubscriber(lines));
+                head -> new BoundedBody<>(BodySubscribers.fromLineSubscriber(lines), true));
         response.whenComplete((result, failure) -> {
             LOG.log(Level.DEBUG, "The event stream of " + agent + " has ended", failure);
             lines.queue.add(Optional.empty());
@@ -110,7 +118,9 @@ final class AgentWatcher implements Runnable {
                     throw new IOException("it has sent nothing for " + SILENCE_MAX.toSeconds() + " s");
                 } else if (line.isEmpty()) {
                     return received;
-                } else if (line.get().startsWith("data:")) {
+                }
+                lines.subscription.thenAccept(next -> next.request(1));
+                if (line.get().startsWith("data:")) {
                     report(line.get().substring("data:".length()), true);
                     received = true;
                 }
@@ -122,11 +132,65 @@ final class AgentWatcher implements Runnable {
     }
 
     private void report(String json, boolean pushed) throws IOException {
-        reports.accept(Report.parse(json, pushed));
+        reports.accept(Report.parse(json, pushed, tlsOnly));
         failing = false;
     }
 
-    /** Queues the lines of a response. An empty element marks its end. */
+    /** Fails a response, or a line of an event stream, that is too large for the application's heap. */
+    private static final class BoundedBody<T> implements BodySubscriber<T> {
+        private static final int BYTES_MAX = 1 << 20;
+
+        private final BodySubscriber<T> next;
+        private final boolean perLine;
+        private final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
+        private int bytes;
+
+        BoundedBody(BodySubscriber<T> next, boolean perLine) {
+            this.next = next;
+            this.perLine = perLine;
+        }
+
+        @Override
+        public CompletionStage<T> getBody() {
+            return next.getBody();
+        }
+
+        @Override
+        public void onSubscribe(Flow.Subscription started) {
+            subscription.complete(started);
+            next.onSubscribe(started);
+        }
+
+        @Override
+        public void onNext(List<ByteBuffer> parts) {
+            if (bytes > BYTES_MAX) {
+                return;
+            }
+            for (ByteBuffer part : parts) {
+                for (int i = part.position(); i < part.limit(); i++) {
+                    bytes = perLine && part.get(i) == '\n' ? 0 : bytes + 1;
+                }
+            }
+            if (bytes > BYTES_MAX) {
+                subscription.join().cancel();
+                next.onError(new IOException("the response is larger than " + BYTES_MAX + " bytes"));
+            } else {
+                next.onNext(parts);
+            }
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            next.onError(failure);
+        }
+
+        @Override
+        public void onComplete() {
+            next.onComplete();
+        }
+    }
+
+    /** Queues the lines of a response, one at a time. An empty element marks its end. */
     private static final class Lines implements Flow.Subscriber<String> {
         final BlockingQueue<Optional<String>> queue = new LinkedBlockingQueue<>();
         final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
@@ -134,7 +198,7 @@ final class AgentWatcher implements Runnable {
         @Override
         public void onSubscribe(Flow.Subscription started) {
             subscription.complete(started);
-            started.request(Long.MAX_VALUE);
+            started.request(1);
         }
 
         @Override

@@ -44,6 +44,10 @@ public final class Cluster implements AutoCloseable {
     private static final long PRIMARY_POLL_MILLIS = 100;
 
     private final List<URI> seeds;
+
+    /** An application that has chosen HTTPS never sends its password, or trusts an answer, without TLS. */
+    private final boolean tlsOnly;
+
     private final HttpClient http;
     private final @Nullable String authorization;
     private final Map<URI, Thread> watchers = new HashMap<>();
@@ -55,6 +59,7 @@ public final class Cluster implements AutoCloseable {
 
     private Cluster(Builder builder) {
         seeds = builder.seeds;
+        tlsOnly = seeds.stream().anyMatch(seed -> seed.getScheme().equals("https"));
         http = builder.http.build();
         authorization = builder.authorization;
     }
@@ -245,8 +250,8 @@ public final class Cluster implements AutoCloseable {
             }
             agents.removeAll(watchers.keySet());
             for (URI agent : agents) {
-                Thread thread =
-                        daemon(agent.toString(), new AgentWatcher(http, agent, report -> update(agent, report)));
+                Thread thread = daemon(
+                        agent.toString(), new AgentWatcher(http, agent, tlsOnly, report -> update(agent, report)));
                 watchers.put(agent, thread);
                 thread.start();
             }

@@ -36,8 +36,11 @@ final class Connector {
         if (monitor) {
             PGProperty.APPLICATION_NAME.set(settings, "pgregent-jdbc monitor");
         }
-        if (DRIVER.connect("jdbc:postgresql://" + address + "/" + database, settings)
-                instanceof BaseConnection connection) {
+        // The address is not part of the URL, where it could add parameters that override the application's.
+        int colon = address.lastIndexOf(':');
+        PGProperty.PG_HOST.set(settings, address.substring(0, colon));
+        PGProperty.PG_PORT.set(settings, address.substring(colon + 1));
+        if (DRIVER.connect("jdbc:postgresql:///" + database, settings) instanceof BaseConnection connection) {
             return connection;
         }
         throw new SQLException("'" + address + "' is not a valid host:port", "08004");

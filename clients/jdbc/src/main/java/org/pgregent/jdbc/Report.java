@@ -20,17 +20,30 @@ record Report(List<Member> members, Set<String> unbalanced, boolean draining, bo
 
     static final Report NONE = new Report(List.of(), Set.of(), false, false);
 
-    /** Parses the response to {@code GET /cluster}, or an event of {@code GET /regent/topology}. */
-    static Report parse(String json, boolean pushed) throws IOException {
+    /** Each member costs a thread. */
+    private static final int MEMBERS_MAX = 200;
+
+    private static final String HOST = "\\w[\\w.-]{0,254}|\\[?[\\p{XDigit}.:]{2,45}(%[\\w.-]{1,20})?]?";
+
+    /**
+     * Parses the response to {@code GET /cluster}, or an event of {@code GET /regent/topology}. Whoever answers at the
+     * agent's address wrote it, so a member with an invalid address is left out.
+     *
+     * @param tlsOnly whether to use HTTPS for a member that reports an HTTP URL
+     */
+    static Report parse(String json, boolean pushed, boolean tlsOnly) throws IOException {
         Map<?, ?> cluster = Json.object(json);
-        if (!(cluster.get("members") instanceof List<?> entries)) {
-            throw new IOException("the response has no list of members");
+        if (!(cluster.get("members") instanceof List<?> entries) || entries.size() > MEMBERS_MAX) {
+            throw new IOException("the response has no list of up to " + MEMBERS_MAX + " members");
         }
         List<Member> members = new ArrayList<>();
         Set<String> unbalanced = new HashSet<>();
         for (Object entry : entries) {
-            if (entry instanceof Map<?, ?> fields && fields.containsKey("host") && fields.containsKey("api_url")) {
-                Member member = member(fields);
+            if (entry instanceof Map<?, ?> fields
+                    && fields.get("host") instanceof String host
+                    && host.matches(HOST)
+                    && fields.containsKey("api_url")) {
+                Member member = member(fields, tlsOnly);
                 members.add(member);
                 if (fields.get("tags") instanceof Map<?, ?> tags && "true".equals(tags.get("noloadbalance"))) {
                     unbalanced.add(member.address());
@@ -40,13 +53,15 @@ record Report(List<Member> members, Set<String> unbalanced, boolean draining, bo
         return new Report(List.copyOf(members), unbalanced, "true".equals(cluster.get("draining")), pushed);
     }
 
-    private static Member member(Map<?, ?> fields) throws IOException {
+    private static Member member(Map<?, ?> fields, boolean tlsOnly) throws IOException {
+        String api = String.valueOf(fields.get("api_url"));
         try {
             return new Member(
                     String.valueOf(fields.get("name")),
                     String.valueOf(fields.get("host")),
                     fields.get("port") instanceof String port ? Integer.parseInt(port) : 5432,
-                    URI.create(String.valueOf(fields.get("api_url"))).resolve("/"),
+                    URI.create(tlsOnly ? api.replaceFirst("(?i)^http:", "https:") : api)
+                            .resolve("/"),
                     String.valueOf(fields.get("role")).endsWith("leader"),
                     String.valueOf(fields.get("state")));
         } catch (IllegalArgumentException e) {

@@ -10,10 +10,14 @@ import java.io.IOException;
 import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.Properties;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AfterEach;
@@ -149,11 +153,61 @@ class ClusterTest {
                 .hasMessageNotContaining("secret");
     }
 
+    /** With the injected parameters, the driver would send the password in clear text to the attacker's port. */
+    @Test
+    void aReportedHostCannotOverrideTheApplicationsSettings() throws Exception {
+        try (ServerSocket attacker = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            String host = "127.0.0.1/app?port=" + attacker.getLocalPort() + "&sslmode=disable&x=";
+            assertThat(Report.parse(members(false).replace("::1", host), false, false)
+                            .members())
+                    .isEmpty();
+
+            Properties settings = new Properties();
+            settings.putAll(Map.of("user", "app", "password", "secret", "sslmode", "verify-full"));
+            assertThatThrownBy(() -> new Connector("app", settings).open(host + ":1", false))
+                    .isInstanceOf(SQLException.class);
+            attacker.setSoTimeout(1);
+            assertThatThrownBy(attacker::accept).isInstanceOf(SocketTimeoutException.class);
+        }
+    }
+
+    @Test
+    void aReportedUrlCannotTurnOffTls() throws Exception {
+        assertThat(Report.parse(members(false), false, true)
+                        .leader()
+                        .orElseThrow()
+                        .restUri())
+                .hasScheme("https");
+    }
+
+    @Test
+    void anEndlessResponseIsCutOff() throws Exception {
+        BlockingQueue<String> cutOff = new LinkedBlockingQueue<>();
+        agent.removeContext("/cluster");
+        for (String path : List.of("/regent/topology", "/cluster")) {
+            agent.createContext(path, exchange -> {
+                try (exchange) {
+                    exchange.sendResponseHeaders(200, 0);
+                    for (int megabytes = 0; megabytes < 64; megabytes++) {
+                        exchange.getResponseBody().write(new byte[1 << 20]);
+                    }
+                    cutOff.add("nothing");
+                } catch (IOException e) {
+                    cutOff.add(path);
+                }
+            });
+        }
+        try (Cluster cluster = Cluster.connect(List.of(uri))) {
+            assertThat(List.of(cutOff.take(), cutOff.take())).containsExactly("/regent/topology", "/cluster");
+            assertThat(cluster.members()).isEmpty();
+        }
+    }
+
     @Test
     void malformedResponsesAreRejected() {
         for (String json :
                 List.of("", "<html>", "{\"members\": [", "{\"members\": [}", "{\"a\": \"\\x\"}", "[".repeat(9999))) {
-            assertThatThrownBy(() -> Report.parse(json, false)).isInstanceOf(IOException.class);
+            assertThatThrownBy(() -> Report.parse(json, false, false)).isInstanceOf(IOException.class);
         }
     }
 }

@@ -230,6 +230,11 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         List<Integer> ports = Scratch.freePorts(2 * size);
         String classPath = System.getProperty("java.class.path");
         List<String> java = new ArrayList<>(List.of(
+                // The process opens its own log, because root must not follow a link in that user's directory.
+                "sh",
+                "-c",
+                "exec \"$@\" 2>\"$0\"",
+                directory.resolve("agents.log").toString(),
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:+UseSerialGC",
                 "-XX:TieredStopAtLevel=1",
@@ -241,9 +246,8 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         // A session of its own lets the process survive a signal to the test's process group.
         List<String> command = new ArrayList<>(List.of("setsid", "--wait"));
         command.addAll(user.map(postgres -> postgres.prefix(java)).orElse(java));
-        ProcessBuilder builder = new ProcessBuilder(command)
-                .directory(new File("/"))
-                .redirectError(directory.resolve("agents.log").toFile());
+        ProcessBuilder builder =
+                new ProcessBuilder(command).directory(new File("/")).redirectError(ProcessBuilder.Redirect.DISCARD);
         AsUser.stripSecrets(builder.environment());
         Process process = builder.start();
         Cluster cluster = Cluster.connect(IntStream.range(0, size)

@@ -7,10 +7,13 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.SettingsReader;
 import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** The {@code consul} section of the configuration. Its {@code consistency} setting applies only to watches. */
 record ConsulSettings(
@@ -44,16 +47,28 @@ record ConsulSettings(
             "register_service", false,
             "service_check_interval", "5s");
 
+    private static final Logger LOG = LoggerFactory.getLogger(ConsulSettings.class);
     private static final Pattern DURATION = Pattern.compile("([0-9]+(\\.[0-9]+)?(ns|us|ms|s|m|h))+");
 
     static ConsulSettings parse(String section, Map<String, Object> settings) throws DcsRefusedException {
         SettingsReader in = new SettingsReader(section, settings, DEFAULTS);
         Optional<String> url = in.text("url");
         URI address = url.isPresent() ? url(in, url.get()) : hostAndPort(in);
+        if (address.getScheme().equals("http")
+                && Stream.of("cacert", "cert").anyMatch(key -> in.value(key).isPresent())) {
+            LOG.warn(
+                    "{}.cacert and .cert have no effect, and the token is sent in clear text: use the scheme https",
+                    section);
+        }
+        Optional<String> token = secret(in, "token").map(String::strip);
+        if (token.filter(text -> !text.matches("\\p{Print}+")).isPresent()) {
+            // The HTTP client would quote the token in its exception.
+            in.problem("token", "has a character that is not allowed in an HTTP header", "copy the token again");
+        }
         return in.check(new ConsulSettings(
                 section,
                 address,
-                secret(in, "token"),
+                token,
                 address.getScheme().equals("https") ? Optional.of(tls(in)) : Optional.empty(),
                 in.text("dc"),
                 watchMode(in),

@@ -32,7 +32,7 @@ class ConsulAclIT {
     private static final String MANAGEMENT = "b8a5a1a0-6c11-4c6c-9f60-6f2f8cbe4c10";
     private static final String WRONG = "b8a5a1a0-6c11-4c6c-9f60-000000000000";
     private static final String KEY_RULES =
-            "service_prefix \"main\" {policy=\"write\"} key_prefix \"service/main\" {policy=\"write\"}";
+            "service \"main\" {policy=\"write\"} key_prefix \"service/main/\" {policy=\"write\"}";
 
     @TempDir
     static Path directory;

@@ -165,7 +165,7 @@ class ConsulHttpTest {
     void aRejectionNamesTheSetting() {
         assertThat(failureOf(403, "Permission denied", true))
                 .isInstanceOf(DcsRefusedException.class)
-                .hasMessageContainingAll("consul.token", "key_prefix", "session_prefix");
+                .hasMessageContainingAll("consul.token", "key_prefix", "session");
         assertThat(failureOf(403, "ACL not found", false))
                 .isInstanceOf(DcsRefusedException.class)
                 .hasMessageContaining("consul.token");

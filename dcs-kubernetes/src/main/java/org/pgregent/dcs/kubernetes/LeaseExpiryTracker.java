@@ -2,6 +2,7 @@ package org.pgregent.dcs.kubernetes;
 
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 
@@ -17,7 +18,8 @@ final class LeaseExpiryTracker {
     private record Sighting(String key, Stamp.Term term) {}
 
     private final Map<Sighting, Long> expiryNanos = new LinkedHashMap<>(16, 0.75f, true);
-    private final Set<String> deadContainers = new LinkedHashSet<>();
+    /** The pod's UID is part of the entry, because any pod can write the ID of another's container into its status. */
+    private final Set<List<String>> deadContainers = new LinkedHashSet<>();
 
     /** Returns the local time at which a lease expires: one ttl after this process first saw the given renewal. */
     synchronized long expiresAt(String key, Stamp.Term term) {
@@ -29,7 +31,9 @@ final class LeaseExpiryTracker {
     /** Records the dead containers in the pod's status. Returns true if any of them was not known yet. */
     synchronized boolean recordDeadContainers(ApiObject pod) {
         trim(deadContainers);
-        return deadContainers.addAll(OwnPod.deadContainers(pod));
+        return deadContainers.addAll(OwnPod.deadContainers(pod).stream()
+                .map(container -> List.of(pod.uid(), container))
+                .toList());
     }
 
     synchronized boolean isExpired(String key, Stamp.Term term, long requestedNanos) {
@@ -37,7 +41,8 @@ final class LeaseExpiryTracker {
     }
 
     synchronized boolean isDead(Stamp.Term term) {
-        return deadContainers.contains(term.origin().container());
+        return deadContainers.contains(
+                List.of(term.origin().pod(), term.origin().container()));
     }
 
     private static <T> void trim(Set<T> oldestFirst) {

@@ -1,5 +1,6 @@
 package org.pgregent.dcs.spi;
 
+import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -123,8 +124,14 @@ public interface Dcs extends AutoCloseable {
      *
      * @param serving whether it answers and is part of a quorum
      * @param embedded whether it runs in this agent's process
+     * @param certificate the TLS certificate that it has presented, if the implementation reports that
      */
-    record Server(HostPort address, boolean serving, boolean embedded) {}
+    record Server(HostPort address, boolean serving, boolean embedded, Optional<X509Certificate> certificate) {
+        /** Describes a server without its certificate. */
+        public Server(HostPort address, boolean serving, boolean embedded) {
+            this(address, serving, embedded, Optional.empty());
+        }
+    }
 
     /**
      * Probes the servers of the DCS, so that {@code regentctl health} can report those that are down. No decision depends

@@ -45,6 +45,11 @@ public final class TestCertificates {
      *     {@code DNS:localhost}
      */
     public Issued issue(String name, String... subjectAltNames) throws IOException {
+        return issue(2, name, subjectAltNames);
+    }
+
+    /** Issues a certificate like {@link #issue(String, String...)}. With -1 {@code days}, it has already expired. */
+    public Issued issue(int days, String name, String... subjectAltNames) throws IOException {
         String file = name + "-" + ++serial;
         Files.writeString(
                 directory.resolve(file + ".ext"),
@@ -52,8 +57,8 @@ public final class TestCertificates {
                         + (subjectAltNames.length == 0 ? "" : "subjectAltName=" + String.join(",", subjectAltNames))
                         + "\n");
         openssl("req -newkey rsa:2048 -nodes -subj /CN=" + name + " -keyout " + file + ".key -out " + file + ".csr");
-        openssl("x509 -req -in " + file + ".csr -CA ca.crt -CAkey ca.key -days 2 -set_serial " + (1000 + serial)
-                + " -extfile " + file + ".ext -out " + file + ".crt");
+        openssl("x509 -req -in " + file + ".csr -CA ca.crt -CAkey ca.key -days " + days + " -set_serial "
+                + (1000 + serial) + " -extfile " + file + ".ext -out " + file + ".crt");
         makeWorldReadable(directory.resolve(file + ".crt"));
         return new Issued(directory.resolve(file + ".crt"), directory.resolve(file + ".key"));
     }

@@ -5,8 +5,12 @@ import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
 import java.nio.charset.StandardCharsets;
+import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.Consumer;
+import javax.net.ssl.SSLHandshakeException;
+import javax.net.ssl.SSLSocket;
 import org.pgregent.dcs.spi.HostPort;
 
 /** The state of a ZooKeeper server according to the four-letter command {@code srvr}, which needs no authentication. */
@@ -17,12 +21,23 @@ public enum ServerStatus {
     WAITING,
     /** The server is not listening or does not respond. */
     SILENT,
+    /** The server is listening, but the TLS handshake fails, as with an expired certificate. It may be serving. */
+    REFUSED,
     /** The host name cannot be resolved. The server may be serving, because its established connections need no DNS. */
     UNKNOWN;
 
     public static ServerStatus of(HostPort server, Optional<ZooKeeperTls> tls, Duration timeout) {
-        try {
-            String answer = query(server, tls, Math.toIntExact(timeout.toMillis()));
+        return of(server, tls, timeout, certificate -> {});
+    }
+
+    /** Also reports the certificate that the server has presented. */
+    static ServerStatus of(
+            HostPort server, Optional<ZooKeeperTls> tls, Duration timeout, Consumer<X509Certificate> presented) {
+        try (Socket socket = connected(server, tls, Math.toIntExact(timeout.toMillis()))) {
+            if (socket instanceof SSLSocket secure) {
+                presented.accept((X509Certificate) secure.getSession().getPeerCertificates()[0]);
+            }
+            String answer = query(socket, Math.toIntExact(timeout.toMillis()));
             if (answer.contains("Mode: ")) {
                 return SERVING;
             }
@@ -30,6 +45,8 @@ public enum ServerStatus {
         } catch (SocketTimeoutException slow) {
             // A TLS handshake is expensive, so a timeout with TLS suggests a slow server rather than a dead one.
             return tls.isPresent() ? WAITING : SILENT;
+        } catch (SSLHandshakeException certificate) {
+            return REFUSED;
         } catch (UnknownHostException noDns) {
             return UNKNOWN;
         } catch (IOException silent) {
@@ -40,11 +57,15 @@ public enum ServerStatus {
     /** Sends {@code srvr} and returns the response, which is empty if the server closes the connection without one. */
     static String query(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
         try (Socket socket = connected(server, tls, timeoutMs)) {
-            socket.setSoTimeout(timeoutMs);
-            socket.getOutputStream().write("srvr".getBytes(StandardCharsets.US_ASCII));
-            socket.getOutputStream().flush();
-            return new String(socket.getInputStream().readNBytes(4096), StandardCharsets.UTF_8);
+            return query(socket, timeoutMs);
         }
+    }
+
+    private static String query(Socket socket, int timeoutMs) throws IOException {
+        socket.setSoTimeout(timeoutMs);
+        socket.getOutputStream().write("srvr".getBytes(StandardCharsets.US_ASCII));
+        socket.getOutputStream().flush();
+        return new String(socket.getInputStream().readNBytes(4096), StandardCharsets.UTF_8);
     }
 
     private static Socket connected(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {

@@ -2,7 +2,9 @@ package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
 import java.nio.file.Path;
+import java.security.cert.X509Certificate;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -19,6 +21,7 @@ import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
@@ -260,15 +263,18 @@ public final class ZooKeeperDcs implements Dcs {
         List<CompletableFuture<Server>> probes =
                 embedded.map(EmbeddedServerSupervisor::votingServers).orElse(settings.hosts()).stream()
                         .map(host -> CompletableFuture.supplyAsync(
-                                () -> new Server(
-                                        host,
-                                        ServerStatus.of(host, sessions.tls, timeout) == ServerStatus.SERVING,
-                                        embedded.filter(own ->
-                                                        own.clientAddress().equals(host))
-                                                .isPresent()),
-                                probe -> new Thread(probe, "zookeeper-probe").start()))
+                                () -> probe(host, timeout), probe -> new Thread(probe, "zookeeper-probe").start()))
                         .toList();
         return probes.stream().map(CompletableFuture::join).toList();
+    }
+
+    private Server probe(HostPort host, Duration timeout) {
+        List<X509Certificate> presented = new ArrayList<>();
+        return new Server(
+                host,
+                ServerStatus.of(host, sessions.tls, timeout, presented::add) == ServerStatus.SERVING,
+                embedded.filter(own -> own.clientAddress().equals(host)).isPresent(),
+                presented.stream().findFirst());
     }
 
     @Override

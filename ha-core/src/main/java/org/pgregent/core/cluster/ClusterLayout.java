@@ -112,7 +112,7 @@ public final class ClusterLayout {
                                 .map(e -> new Versioned<>(
                                         new DynamicConfig(Json.object(e.text()).orElse(Map.of())), version(e))),
                 snapshot.get(leader())
-                        .filter(e -> isName(e.text()))
+                        .filter(e -> NodeName.isValid(e.text()))
                         .map(e -> new LeaderView(new NodeName(e.text()), e.leaseId(), version(e))),
                 members(snapshot, previous, unchanged),
                 unchanged.test(status()) ? previous.status() : status(snapshot),
@@ -129,10 +129,6 @@ public final class ClusterLayout {
                 snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))));
     }
 
-    private static boolean isName(String text) {
-        return !text.isEmpty() && text.indexOf('/') < 0;
-    }
-
     private static Optional<Versioned<String>> text(DcsSnapshot snapshot, String key) {
         return snapshot.get(key).map(e -> new Versioned<>(e.text(), version(e)));
     }
@@ -145,7 +141,7 @@ public final class ClusterLayout {
         String prefix = base + "/members/";
         List<MemberView> members = new ArrayList<>();
         snapshot.entries().forEach((key, entry) -> {
-            if (key.startsWith(prefix) && isName(key.substring(prefix.length()))) {
+            if (key.startsWith(prefix) && NodeName.isValid(key.substring(prefix.length()))) {
                 NodeName name = new NodeName(key.substring(prefix.length()));
                 members.add(previous.member(name)
                         .filter(known -> unchanged.test(key))

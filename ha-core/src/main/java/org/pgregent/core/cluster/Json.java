@@ -10,11 +10,13 @@ import com.fasterxml.jackson.databind.DeserializationFeature;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.ObjectWriter;
 import java.io.IOException;
+import java.math.BigDecimal;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Reads and writes JSON like Patroni: non-ASCII is escaped in lower-case hex, and key order is preserved. */
 public final class Json {
@@ -78,10 +80,21 @@ public final class Json {
     /** Returns empty for invalid JSON, so that a value written by another program cannot crash the agent. */
     private static Optional<Object> read(String text) {
         try {
-            return Optional.ofNullable(MAPPER.readValue(text, Object.class));
-        } catch (JsonProcessingException notJson) {
+            return Optional.ofNullable(MAPPER.readValue(text, Object.class)).filter(Json::hasSaneNumbers);
+        } catch (JsonProcessingException | NumberFormatException notJson) {
             return Optional.empty();
         }
+    }
+
+    /** Java reads 10e2147483647, but writes it in a form that it cannot read. No double has an exponent beyond 500. */
+    private static boolean hasSaneNumbers(@Nullable Object value) {
+        if (value instanceof Map<?, ?> map) {
+            return map.values().stream().allMatch(Json::hasSaneNumbers);
+        }
+        if (value instanceof List<?> list) {
+            return list.stream().allMatch(Json::hasSaneNumbers);
+        }
+        return !(value instanceof BigDecimal number) || Math.abs((long) number.precision() - number.scale()) <= 500;
     }
 
     private static final class Spaces extends MinimalPrettyPrinter {

@@ -17,6 +17,7 @@ public record FailsafeMap(SortedMap<String, String> apiUrls) {
     public static FailsafeMap of(Map<String, ?> fields) {
         SortedMap<String, String> urls = new TreeMap<>();
         fields.forEach((name, url) -> urls.put(name, String.valueOf(url)));
+        urls.keySet().removeIf(name -> !NodeName.isValid(name));
         return new FailsafeMap(urls);
     }
 

@@ -153,7 +153,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
                 URI uri = URI.create(url.replace(" ", "%20"));
                 String path = uri.getPath() == null ? "" : uri.getPath();
                 String database = path.length() > 1 ? path.substring(1) : "postgres";
-                return HostAndPort.of(uri, 5432).map(at -> new Upstream(name, at.host(), at.port(), database));
+                return HostAndPort.of(uri, 5432)
+                        .filter(at -> database.chars().noneMatch(Character::isISOControl))
+                        .map(at -> new Upstream(name, at.host(), at.port(), database));
             } catch (IllegalArgumentException notAUrl) {
                 return Optional.empty();
             }

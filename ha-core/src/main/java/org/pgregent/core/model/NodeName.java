@@ -3,9 +3,25 @@ package org.pgregent.core.model;
 public record NodeName(String value) implements Comparable<NodeName> {
 
     public NodeName {
-        if (value.isEmpty() || value.indexOf('/') >= 0) {
-            throw new IllegalArgumentException("a node name must not be empty or contain '/', but is '" + value + "'");
+        if (!isValid(value)) {
+            throw new IllegalArgumentException(
+                    "a node name must not be empty or contain '/' or a control character, but is '" + value + "'");
         }
+    }
+
+    /** A name is one segment of a DCS path, and appears in lines of postgresql.conf. */
+    public static boolean isValid(String text) {
+        for (int i = 0; i < text.length(); i++) {
+            if (text.charAt(i) == '/' || Character.isISOControl(text.charAt(i))) {
+                return false;
+            }
+        }
+        return !text.isEmpty();
+    }
+
+    /** Makes a name of a description that is not empty, such as the address of a server outside the cluster. */
+    public static NodeName describing(String text) {
+        return new NodeName(text.replaceAll("[/\\p{Cc}]", "_"));
     }
 
     /** Returns this node's replication slot name. PostgreSQL allows up to 63 of the characters a-z, 0-9 and _. */

@@ -24,7 +24,7 @@ public record StandbyCluster(Map<String, Object> section) {
     /** Returns the source, or empty if WAL comes from the archive alone. */
     public Optional<Upstream> source() {
         boolean archiveOnly = text("host").isEmpty() && text("restore_command").isPresent();
-        NodeName name = new NodeName("remote_member:" + host().replace('/', '_') + ":" + port().replace('/', '_'));
+        NodeName name = NodeName.describing("remote_member:" + host() + ":" + port());
         return archiveOnly || !Upstream.isValid(host(), port())
                 ? Optional.empty()
                 : Optional.of(new Upstream(name, host(), port(), "postgres"));
@@ -60,11 +60,15 @@ public record StandbyCluster(Map<String, Object> section) {
         return Upstream.isValid(host(), port())
                 ? List.of()
                 : List.of(
-                        "standby_cluster.port is '%s', so the standby leader cannot connect to the source. Specify one port, or one for each host."
-                                .formatted(port()));
+                        "standby_cluster.port is '%s' and its host is '%s', so the standby leader cannot connect to the source. Specify host names or IP addresses, and one port, or one for each host."
+                                .formatted(port(), host()));
     }
 
+    /** As in Patroni, false, 0 and an empty list or object count as absent. */
     private Optional<String> text(String key) {
-        return Optional.ofNullable(section.get(key)).map(Object::toString).filter(value -> !value.isBlank());
+        return Optional.ofNullable(section.get(key))
+                .filter(value -> !List.of(false, 0, List.of(), Map.of()).contains(value))
+                .map(Object::toString)
+                .filter(value -> !value.isBlank());
     }
 }

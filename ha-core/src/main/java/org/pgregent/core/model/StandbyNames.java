@@ -66,7 +66,7 @@ public record StandbyNames(int count, NavigableSet<String> standbys, boolean any
     /** Returns the names of the standbys' replication slots, separated by commas. */
     public String slotNames() {
         return standbys.stream()
-                .filter(name -> !name.isEmpty() && !name.contains("/"))
+                .filter(NodeName::isValid)
                 .map(name -> new NodeName(name).slotName())
                 .collect(Collectors.joining(","));
     }

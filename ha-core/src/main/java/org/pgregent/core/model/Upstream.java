@@ -3,6 +3,7 @@ package org.pgregent.core.model;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /**
  * A server to replicate from. For the source of a standby cluster, {@code host} and {@code port} may be comma-separated
@@ -16,9 +17,11 @@ public record Upstream(NodeName name, String host, String port, String database)
         this(name, host, Integer.toString(port), database);
     }
 
-    /** Whether {@code port} is one port for all hosts, or has one port for each host. */
+    /** Whether all hosts are names, addresses or socket directories, and there is one port for all or one for each. */
     public static boolean isValid(String host, String port) {
         return PORTS.matcher(port).matches()
+                && Stream.of(host.split(",", -1))
+                        .allMatch(each -> HostAndPort.isHost(each) || each.matches("/[\\w./-]*"))
                 && (!port.contains(",") || port.split(",").length == host.split(",").length);
     }
 

@@ -52,6 +52,8 @@ class DcsFuzzTest {
             " ",
             "n1",
             "a/b",
+            "a\nb",
+            "postgres://,:5432/p",
             "postgres://h:99999/ü?",
             "1" + " ".repeat(50),
             List.of(),
@@ -62,7 +64,7 @@ class DcsFuzzTest {
             Map.of("", List.of(1))));
 
     private static final List<String> NOT_JSON =
-            List.of("", " ", "null", "[null]", "7", "{", "a:b", "\"", "[".repeat(900));
+            List.of("", " ", "null", "[null]", "7", "{", "a:b", "\"", "[".repeat(900), "{\"a\": 1e9999999999}", "a\nb");
 
     private final Random random = new Random(20_261_223);
 

@@ -6,6 +6,7 @@ import java.io.PrintStream;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -260,7 +261,8 @@ final class ConfigCommands {
             char[] password = console.readPassword("Please enter the user password:");
             target = password == null || password.length == 0 ? target : target.with(new String(password));
         }
-        write(YamlText.of(GeneratedConfig.from(target, hostName(), ownAddress()), path -> ""));
+        write(YamlText.of(
+                GeneratedConfig.from(target, ConnInfo.parameters(dsn), hostName(), ownAddress()), path -> ""));
         return 0;
     }
 
@@ -277,7 +279,8 @@ final class ConfigCommands {
                 ".new",
                 PosixFilePermissions.asFileAttribute(Set.copyOf(PosixFilePermissions.fromString("rw-------"))));
         try {
-            Files.writeString(temporary, text);
+            // The owner of the directory could have replaced the new file by a symbolic link.
+            Files.writeString(temporary, text, LinkOption.NOFOLLOW_LINKS);
             Files.move(temporary, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
         } finally {
             Files.deleteIfExists(temporary);

@@ -21,6 +21,7 @@ import org.pgregent.core.model.NumberKey;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.pg.config.ConnInfo;
+import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.process.UnixSocketFactory;
 
 /** Generates a configuration from the settings of a running PostgreSQL server. */
@@ -68,8 +69,12 @@ final class GeneratedConfig {
         this.address = address;
     }
 
-    static Map<String, Object> from(ConnInfo target, String host, String address) throws ConfigException {
-        Properties properties = new Properties();
+    /** {@code options} are the parameters of the connection string, of which those for TLS and authentication apply. */
+    static Map<String, Object> from(ConnInfo target, Map<String, String> options, String host, String address)
+            throws ConfigException {
+        Properties properties = Connections.securityProperties(options);
+        // The owner of the database must not be able to have a planted function called by the superuser.
+        properties.setProperty("options", "-c search_path=pg_catalog -c role=none");
         properties.setProperty("user", target.user());
         target.password().ifPresent(password -> properties.setProperty("password", password));
         properties.setProperty("connectTimeout", "5");

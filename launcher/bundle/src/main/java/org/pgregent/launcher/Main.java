@@ -25,11 +25,9 @@ import org.pgregent.launcher.log.ProgramLog;
 import org.pgregent.launcher.notify.ServiceManager;
 import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.process.ScramKeyCache;
 import org.pgregent.launcher.rest.client.RestRequests;
 import org.pgregent.launcher.run.Node;
 import org.pgregent.launcher.run.NodeLifecycle;
-import org.pgregent.launcher.run.Signals;
 import org.pgregent.launcher.run.Witness;
 import org.pgregent.launcher.security.AsUser;
 import org.pgregent.launcher.setup.InitCommand;
@@ -37,6 +35,7 @@ import org.pgregent.launcher.setup.InviteCommand;
 import org.pgregent.launcher.setup.JoinCommand;
 import org.pgregent.launcher.setup.RefreshCommand;
 import org.pgregent.launcher.setup.RenewCommand;
+import org.pgregent.launcher.setup.RotateCommand;
 import picocli.CommandLine;
 import picocli.CommandLine.ArgGroup;
 import picocli.CommandLine.Command;
@@ -113,6 +112,7 @@ import picocli.CommandLine.Spec;
             InviteCommand.class,
             RefreshCommand.class,
             RenewCommand.class,
+            RotateCommand.class,
             DemoCommand.class,
             RulesCommand.class,
             Main.StageCommand.class,
@@ -209,7 +209,6 @@ public final class Main implements Callable<Integer> {
             return;
         }
         Jvm.setDefaults();
-        ScramKeyCache.install();
         RestRequests.configureJvm();
         ProgramLog log = ProgramLog.start();
         try {
@@ -251,11 +250,11 @@ public final class Main implements Callable<Integer> {
         }
         return reportingErrors(() -> {
             filesAtStart = source != null && Files.exists(source);
-            Document document = ConfigSource.read(Optional.ofNullable(source), System.getenv());
+            Document document = PrivilegeDrop.readConfiguration(Optional.ofNullable(source), System.getenv());
             Role role = role(document, catalog(document), Optional.ofNullable(source));
             EnvironmentVariables.unknown(System.getenv()).forEach(hint -> System.err.println(hint.line()));
             return AsUser.isRunningAsRoot()
-                    ? runAsChild(role.privilegeDrop().prepare())
+                    ? Jvm.runAsChild(role.privilegeDrop().prepare())
                     : role.run().call();
         });
     }
@@ -351,31 +350,6 @@ public final class Main implements Callable<Integer> {
         }
     }
 
-    /** Runs the agent as a child process, forwards signals to it and returns its exit code. */
-    private static int runAsChild(List<String> command) throws IOException, InterruptedException {
-        ProcessBuilder builder =
-                new ProcessBuilder(command).inheritIO().directory(Path.of("/").toFile());
-        AsUser.stripSecrets(builder.environment());
-        Process agent = builder.start();
-        for (String signal : List.of("TERM", "INT", "HUP")) {
-            Signals.handle(signal, name -> send(name, agent.pid()));
-        }
-        return agent.waitFor();
-    }
-
-    private static void send(String signal, long pid) {
-        try {
-            new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
-                    .inheritIO()
-                    .start()
-                    .waitFor();
-        } catch (IOException e) {
-            System.err.println("SIG" + signal + " could not be forwarded to the agent: " + e.getMessage());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
     /** Prints the command that runs the agent unprivileged, one argument per line, for a shell script to exec. */
     @Command(name = "internal-stage", hidden = true)
     static final class StageCommand implements Callable<Integer> {
@@ -385,7 +359,7 @@ public final class Main implements Callable<Integer> {
         @Override
         public Integer call() {
             return reportingErrors(() -> {
-                Document document = ConfigSource.read(Optional.of(source), System.getenv());
+                Document document = PrivilegeDrop.readConfiguration(Optional.of(source), System.getenv());
                 List<String> command = new Main()
                         .role(document, ProviderCatalog.of(document.values()), Optional.of(source))
                         .privilegeDrop()

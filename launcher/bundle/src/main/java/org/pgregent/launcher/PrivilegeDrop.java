@@ -67,9 +67,6 @@ final class PrivilegeDrop {
 
     /** Creates the agent's directories, copies its files, and returns the command to run it as the non-root user. */
     List<String> prepare() throws ConfigException, IOException, InterruptedException {
-        if (source.isPresent()) {
-            checkWritableOnlyByRoot(source.get());
-        }
         AsUser user = user();
         createDirectories(user);
         Path stagingDir = own.stateDir().resolve("program");
@@ -102,18 +99,30 @@ final class PrivilegeDrop {
     }
 
     /**
-     * Rejects a configuration that another account can modify. Root creates and chowns directories and copies files as
-     * the configuration says, so that account could gain root privileges.
+     * Reads the configuration. As root, it first rejects one that another account can modify or replace. Root creates and
+     * chowns directories and copies files as the configuration says, so that account could gain root privileges.
      */
-    private static void checkWritableOnlyByRoot(Path source) throws ConfigException, IOException {
-        List<Path> written = new ArrayList<>(List.of(source));
-        written.addAll(ConfigSource.files(source));
-        for (Path each : written) {
-            Optional<String> problem = Ownership.ofThisProcess().findProblem(each);
-            if (problem.isPresent()) {
-                throw new ConfigException(problem.get()
-                        + ". Alternatively, start the agent as the owner of the data directory instead of root");
-            }
+    static Document readConfiguration(Optional<Path> source, Map<String, String> environment)
+            throws ConfigException, IOException {
+        if (!AsUser.isRunningAsRoot() || source.isEmpty()) {
+            return ConfigSource.read(source, environment);
+        }
+        if (!Files.exists(source.get())) {
+            // The path is not used again, because another account could create the file meanwhile.
+            return ConfigSource.readWithout(source.get(), environment);
+        }
+        requireWritableOnlyByRoot(source.get());
+        for (Path file : ConfigSource.files(source.get())) {
+            requireWritableOnlyByRoot(file);
+        }
+        return ConfigSource.read(source, environment);
+    }
+
+    private static void requireWritableOnlyByRoot(Path path) throws ConfigException, IOException {
+        Optional<String> problem = Ownership.ofThisProcess().findProblem(path);
+        if (problem.isPresent()) {
+            throw new ConfigException(problem.get()
+                    + ". Alternatively, start the agent as the owner of the data directory instead of root");
         }
     }
 
@@ -161,8 +170,13 @@ final class PrivilegeDrop {
                                         + "' is not a user of this machine other than root, and PostgreSQL refuses to run as root: create the user or specify another one"));
     }
 
-    private String defaultUser() throws IOException {
+    private String defaultUser() throws IOException, ConfigException {
         if (Files.exists(dataDir)) {
+            Optional<Path> link = Ownership.findForeignLink(dataDir);
+            if (link.isPresent()) {
+                throw new ConfigException("the owner of the link " + link.get() + " does not own " + dataDir
+                        + ", and could choose the account that the agent runs as: set regent.user");
+            }
             String owner = Files.getOwner(dataDir).getName();
             if (!owner.equals("root")) {
                 return owner;
@@ -215,11 +229,15 @@ final class PrivilegeDrop {
             missing.push(each);
         }
         Path last = missing.peekLast();
+        if (last == null) {
+            throw new ConfigException(directory + " was created meanwhile: start the agent again");
+        }
         for (Path each : missing) {
-            String parentOwner = Files.getOwner(each.getParent()).getName();
-            if (!parentOwner.equals("root")) {
-                throw new ConfigException(each.getParent() + " belongs to " + parentOwner + " and is not writable by "
-                        + user.name() + ": create " + directory + " manually and chown it to " + user.name());
+            Optional<String> problem = Ownership.ofThisProcess().findProblem(each.getParent());
+            if (problem.isPresent()) {
+                throw new ConfigException(user.name() + " may not create " + directory
+                        + ": create it manually and chown it to " + user.name() + ". Root does not, because "
+                        + problem.get());
             }
             String permissions = each.equals(last) ? "rwx------" : "rwxr-xr-x";
             Files.createDirectory(

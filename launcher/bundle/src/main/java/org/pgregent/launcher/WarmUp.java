@@ -14,6 +14,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
@@ -29,6 +30,7 @@ import org.pgregent.launcher.plugin.ProviderCatalog;
 import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.run.Node;
 import org.pgregent.launcher.scratch.Scratch;
+import org.pgregent.launcher.security.AsUser;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
@@ -45,10 +47,14 @@ final class WarmUp implements Callable<Integer> {
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. */
+    /**
+     * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. Its secret is
+     * random, because a local user who could write its /config would run programs as this user.
+     */
     private static final String CONFIGURATION = """
-            {scope: warm, name: up, restapi: {listen: '127.0.0.1:%2$d'},
-             zookeeper: {embedded: {id: 1, data_dir: '%1$s/quorum', secret: nobody-else-is-to-know,
+            {scope: warm, name: up,
+             restapi: {listen: '127.0.0.1:%2$d', authentication: {username: a, password: '%6$s'}},
+             zookeeper: {embedded: {id: 1, data_dir: '%1$s/quorum', secret: '%6$s',
                                     servers: {1: '127.0.0.1:%3$d:%4$d:%5$d'}}},
              postgresql: {listen: '127.0.0.1:1', data_dir: '%1$s/data', pgpass: '%1$s/pgpass',
                           authentication: {superuser: {username: a, password: b}, replication: {username: b}}}}
@@ -62,6 +68,10 @@ final class WarmUp implements Callable<Integer> {
 
     @Override
     public Integer call() throws IOException, InterruptedException {
+        if (AsUser.isRunningAsRoot()) {
+            System.err.println("The warm-up does not run as root: start it with bin/regent, which changes the user");
+            return 1;
+        }
         Path directory = Files.createTempDirectory("pgregent-warm-up-");
         try {
             ProviderCatalog catalog = ProviderCatalog.onClassPath();
@@ -84,7 +94,8 @@ final class WarmUp implements Callable<Integer> {
         List<Integer> ports = Scratch.freePorts(4);
         Path file = Files.writeString(
                 directory.resolve("warm.yml"),
-                CONFIGURATION.formatted(directory, ports.get(0), ports.get(1), ports.get(2), ports.get(3)));
+                CONFIGURATION.formatted(
+                        directory, ports.get(0), ports.get(1), ports.get(2), ports.get(3), UUID.randomUUID()));
         Document document = ConfigSource.read(Optional.of(file), Map.of());
         Node node = new Node(LauncherConfig.parse(document, catalog), catalog, () -> document, next -> {});
         Thread running = new Thread(() -> run(node), "warm-up");

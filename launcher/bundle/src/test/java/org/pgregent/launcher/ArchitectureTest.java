@@ -64,7 +64,7 @@ class ArchitectureTest {
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
             entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN, SECURITY)),
             entry(STATUS, List.of()),
-            entry(HEALTH, List.of(STATUS)),
+            entry(HEALTH, List.of(STATUS, SECURITY)),
             entry(METRICS, List.of(STATUS, HEALTH)),
             entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH)),
             entry(REST_CLIENT, List.of(REST, STATUS)),
@@ -77,9 +77,9 @@ class ArchitectureTest {
             entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST_CLIENT, HEALTH)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
-            entry(PROCESS, List.of()),
+            entry(PROCESS, List.of(RUN, SECURITY)),
             entry(LOG, List.of(CONFIG, REST)),
-            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS, CONSOLE)),
+            entry(SETUP, List.of(SCRATCH, CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS, CONSOLE)),
             entry(DEMO, List.of(PROCESS, SCRATCH, SECURITY)),
             entry(
                     MAIN,

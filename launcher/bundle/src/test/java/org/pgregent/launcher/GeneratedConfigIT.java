@@ -54,13 +54,13 @@ class GeneratedConfigIT {
         try {
             assertThat(shell(START, directory)).isZero();
             ConnInfo running = ConnInfo.resolve("host=" + directory + " port=7 user=postgres", Map.of());
-            assertThat(GeneratedConfig.from(running, "n1", "10.0.0.1").get("postgresql"))
+            assertThat(GeneratedConfig.from(running, Map.of(), "n1", "10.0.0.1").get("postgresql"))
                     .asInstanceOf(InstanceOfAssertFactories.map(String.class, Object.class))
                     .containsEntry("data_dir", directory + "/data")
                     .containsEntry("listen", "10.0.0.1:7");
 
             ConnInfo unusedPort = ConnInfo.resolve("host=" + directory + " port=8 user=postgres", Map.of());
-            assertThatThrownBy(() -> GeneratedConfig.from(unusedPort, "n1", "10.0.0.1"))
+            assertThatThrownBy(() -> GeneratedConfig.from(unusedPort, Map.of(), "n1", "10.0.0.1"))
                     .isInstanceOf(ConfigException.class)
                     .hasMessageContaining("cannot connect to " + directory + "/.s.PGSQL.8");
         } finally {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -120,9 +121,12 @@ class AllDcsClientsIT {
     @ParameterizedTest
     @MethodSource("javaHomes")
     void theClassDataArchiveHasTheLambdasOfASwitchover(Path javaHome) throws Exception {
-        Path log = directory.resolve("classes.log");
-        Map<String, String> environment =
-                Map.of("JAVA_HOME", javaHome.toString(), "_JAVA_OPTIONS", "-Xlog:class+load:file=" + log);
+        // The warm-up may run as another user.
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
+        Path log = Files.createFile(directory.resolve("classes.log"));
+        Files.setPosixFilePermissions(log, PosixFilePermissions.fromString("rw-rw-rw-"));
+        Map<String, String> environment = Map.of(
+                "JAVA_HOME", javaHome.toString(), "_JAVA_OPTIONS", "-Xlog:class+load:file=" + log + "::filecount=0");
         List<String> command = List.of(BuildArtifacts.command("regent").toString(), Jvm.WARM_UP);
 
         assertThat(SetupProcess.start(directory, command, environment, "").succeeds())
@@ -137,6 +141,8 @@ class AllDcsClientsIT {
     /** A script stands in for the previous Java. The JVM refuses the archive of any other build, as it does this one. */
     @Test
     void theClassDataArchiveIsRecreatedAfterAnUpdateOfJava() throws Exception {
+        // The warm-up may run as another user.
+        Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
         Path bin = Files.createDirectories(directory.resolve("program/bin"));
         Path regent = Files.copy(BuildArtifacts.command("regent"), bin.resolve("regent"));
         Files.copy(JAR, bin.resolveSibling("pgregent.jar"));

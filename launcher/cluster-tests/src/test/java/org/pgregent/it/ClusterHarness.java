@@ -40,7 +40,6 @@ import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 import org.pgregent.launcher.demo.Waits;
-import org.pgregent.launcher.process.ScramKeyCache;
 import org.pgregent.launcher.scratch.LocalProcesses;
 
 /**

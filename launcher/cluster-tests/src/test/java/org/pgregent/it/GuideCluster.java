@@ -61,7 +61,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
                     $agent >>/run/agent.log 2>&1 </dev/null &
                 echo $! >/run/agent.pid ;;
             stop | disable)
-                kill $(cat /run/agent.pid)
+                kill $(cat /run/agent.pid) 2>/dev/null || exit 0
                 tail --pid $(cat /run/agent.pid) -s 0.1 -f /dev/null ;;
             restart) $0 stop; $0 start ;;
             reload) kill -HUP $(cat /run/agent.pid) ;;

@@ -142,6 +142,16 @@ class InitClusterIT {
     }
 
     @Test
+    void malformedInputFailsNoTransaction() throws Exception {
+        try (JdbcWriters writers = new JdbcWriters(dataSource)) {
+            new Fuzzer(harness).run();
+
+            writers.awaitCommits(harness);
+            writers.verify("malformed input", true);
+        }
+    }
+
+    @Test
     void aDcsOutageFailsNoTransaction() throws Exception {
         assumeTrue(AsUser.isRunningAsRoot(), "only root can block the ports of the embedded quorum");
         Optional<Long> postmaster = harness.postmasterPid(primary);

@@ -1,18 +1,20 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.sql.Connection;
 import java.sql.DriverManager;
+import java.sql.SQLException;
 import java.sql.Statement;
-import java.util.UUID;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
-/** Follows docs/rotation.md. */
+/** Follows docs/rotation.md after the machine n3 was stolen. Its agent and its PostgreSQL keep running. */
 @Tag("setup")
 @Timeout(1800)
 class RotationGuideIT {
@@ -20,80 +22,103 @@ class RotationGuideIT {
     @RegisterExtension
     final GuideCluster cluster = new GuideCluster();
 
+    private static Connection login(Machine machine, String user, String password) throws SQLException {
+        return DriverManager.getConnection(
+                "jdbc:postgresql://" + machine.address + "/postgres?sslmode=require&socketTimeout=120", user, password);
+    }
+
+    private static String secret(Machine machine, String section) throws Exception {
+        return machine.run("cat /etc/pgregent/node.yml")
+                .replaceFirst("(?s).*?" + section + ":.*?(password|secret): \"?(\\w+).*", "$2");
+    }
+
     @Test
-    void allSecretsAreReplacedWhileAClientStaysConnected() throws Exception {
+    void theFilesOfAStolenMachineOpenNothingAfterARotationThatWasInterrupted() throws Exception {
         DocPage page = cluster.page("rotation.md");
         Machine n1 = cluster.node(1);
-        String password = UUID.randomUUID().toString();
-        n1.start("sudo -u postgres psql", "CREATE USER app SUPERUSER PASSWORD '" + password + "'")
-                .succeeds();
+        Machine n2 = cluster.node(2);
+        Machine stolen = cluster.node(3);
+        n1.sql("CREATE USER app PASSWORD 'secret'; CREATE TABLE kept (step text); GRANT ALL ON kept TO app");
         // An adopted database may still hash passwords with MD5, which pg_hba.conf does not accept for the agent's
         // roles.
         n1.run("regentctl edit-config -p work_mem=7MB -p password_encryption=md5 --force");
-        n1.await("sudo -u postgres psql -Atc 'SHOW password_encryption'", "md5");
-        String url = "jdbc:postgresql://" + n1.address + "/postgres?sslmode=require&socketTimeout=120";
-        try (Connection connection = DriverManager.getConnection(url, "app", password);
-                Statement client = connection.createStatement()) {
-            client.execute("CREATE TABLE kept (step text)");
+        stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
+        cluster.raiseServersVersion();
+        String superuser = secret(stolen, "superuser");
+        String started = n1.sql("SELECT pg_postmaster_start_time()");
+        try (Connection connection = login(n1, "app", "secret");
+                Statement client = connection.createStatement();
+                Connection thief = login(n2, "postgres", superuser)) {
+            String rotate = page.block("--without");
+            String plan = n2.start(rotate, "n\n").exitsWith(1);
+            assertThat(plan)
+                    .contains("archive_cleanup_command: \"true planted\"", "not confirmed")
+                    .doesNotContain("work_mem");
+            assertThat(plan.split("BEGIN CERTIFICATE", -1)).hasSize(3);
+            n2.run("cp /etc/pgregent/ca-bundle.crt /mnt/shared && chmod 644 /mnt/shared/ca-bundle.crt");
+            String verifying = "PGPASSWORD=secret psql -Atc 'SELECT 1' 'host=" + n1.address
+                    + " user=app dbname=postgres sslmode=verify-full sslrootcert=/mnt/shared/ca-bundle.crt'";
+            n2.run(verifying);
 
-            String superuser = replace("/ superuser:/,/password:/", "password");
-            String replication = replace("/ replication:/,/password:/", "password");
-            n1.start(page.block("\\password"), (superuser + "\n").repeat(2) + (replication + "\n").repeat(2))
-                    .succeeds();
-            client.execute("INSERT INTO kept VALUES ('roles')");
-            n1.run(page.block("regentctl reload"));
-            for (Machine standby : cluster.except(n1)) {
-                SetupProcess.await("the new password in the password file", () -> standby.start(
-                                "cat /var/lib/postgresql/pgpass", "")
-                        .succeeds()
-                        .contains(replication));
+            // The first attempt ends when only n2 has its new files.
+            n1.run("mkdir -p /etc/pgregent/node.key.new/obstacle");
+            SetupProcess first = n2.start(rotate, "y\n");
+            assertThat(stolen.start("regent rotate " + first.token(), "").exitsWith(1))
+                    .contains("n3 is not among");
+            n1.start(page.block("regent1-").replaceFirst("regent1-\\S*", first.token()), "")
+                    .exitsWith(1);
+            assertThat(first.exitsWith(1)).contains("repeat the commands on all machines");
+            client.execute("INSERT INTO kept VALUES ('interrupted')");
+            n1.run("rm -r /etc/pgregent/node.key.new");
+
+            SetupProcess second = n2.start(rotate, "y\n");
+            SetupProcess other = n1.start("regent rotate -", second.token() + "\n");
+            second.awaitOutput("Stopping the agents");
+            long began = System.nanoTime();
+            for (SetupProcess each : List.of(second, other)) {
+                System.out.println(each.succeeds());
+                assertThat(each.text())
+                        .contains("The secrets are replaced on n1, n2.")
+                        .doesNotContain("WARNING", secret(n1, "superuser"));
             }
-            // Existing connections would hide a password that does not work.
-            n1.sql("SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_replication");
-            n1.awaitStandbys();
-            n1.await(page.block("health"), "no commit is lost");
-
-            replace("/^restapi:/,/password:/", "password");
-            assertThat(n1.run(page.block("regentctl reload"))).doesNotContain("Reload request received");
-            cluster.onAll(page.block("systemctl reload"));
-            n1.await(page.block("regentctl reload"), "(Reload request received.*){3}");
-            client.execute("INSERT INTO kept VALUES ('REST API')");
-
-            cluster.raiseServersVersion();
-            n1.run(page.block("pause"));
-            cluster.onAll(page.block("systemctl stop"));
-            replace("", "secret");
-            client.execute("INSERT INTO kept VALUES ('no agents')");
-            cluster.onAll(page.block("systemctl start"));
-            n1.await("regentctl list", "Leader.*streaming.*streaming");
-            n1.run(page.block("resume"));
-            n1.await(page.block("health"), "no commit is lost");
-            assertThat(n1.run("regentctl show-config")).contains("work_mem: 7MB", "synchronous_mode: quorum");
-
-            for (Machine machine : cluster.nodes()) {
-                machine.run(page.block("renew"));
-                String serial = machine.run("openssl x509 -noout -serial -in /etc/pgregent/node.crt");
-                for (String port : new String[] {"8008", "5432 -starttls postgres"}) {
-                    String connect = "openssl s_client -connect " + machine.address + ":" + port;
-                    machine.await(connect + " | openssl x509 -noout -serial", serial);
-                }
-            }
-            client.execute("INSERT INTO kept VALUES ('certificates')");
+            GuideCluster.printTime("from the stop of the agents to the end of the rotation", began);
+            client.execute("INSERT INTO kept VALUES ('rotated')");
+            n2.run(verifying);
+            assertThat(thief.isValid(60)).isFalse();
         }
+        assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
+        assertThat(n1.run("regentctl show-config"))
+                .contains("work_mem: 7MB", "synchronous_mode: quorum")
+                .doesNotContain("pause");
+
+        for (Machine member : List.of(n1, n2)) {
+            assertThatThrownBy(() -> login(member, "postgres", superuser))
+                    .hasMessageContaining("password authentication failed");
+            assertThat(stolen.start(
+                                    "PGPASSWORD=%s psql 'host=%s user=replicator replication=true' -c IDENTIFY_SYSTEM"
+                                            .formatted(secret(stolen, " replication"), member.address),
+                                    "")
+                            .exitsWith(2))
+                    .contains("password authentication failed");
+            assertThat(stolen.run("curl -sk -u regent:%s -X POST https://%s:8008/reload"
+                            .formatted(secret(stolen, "restapi"), member.address)))
+                    .isEqualTo("not authenticated");
+            // The thief trusts the new CA, and the quorum still does not accept the certificate.
+            assertThat(stolen.start(
+                                    "cd /etc/pgregent; echo srvr | timeout 20 openssl s_client -quiet -cert node.crt -key node.key -connect %s:2181"
+                                            .formatted(member.address),
+                                    "")
+                            .exitsWith(1))
+                    .doesNotContain("Mode:");
+            assertThat(secret(member, "embedded")).isNotEqualTo(secret(stolen, "embedded"));
+        }
+        n1.awaitTrue("array_agg(application_name || ' ' || sync_state) = '{n2 quorum}' FROM pg_stat_replication");
+
+        // Existing connections would hide a password or a certificate that does not work.
         n1.run("regentctl switchover --candidate n2 --force");
-        cluster.node(2).awaitStandbys();
-        assertThat(cluster.node(2).sql("SELECT count(*) FROM kept")).isEqualTo("4");
-    }
-
-    /** Writes a new secret to a key within a range of lines of every node.yml, as the reader does in an editor. */
-    private String replace(String range, String key) throws Exception {
-        String secret = UUID.randomUUID().toString();
-        for (Machine machine : cluster.nodes()) {
-            String edit = "%ss/ %s: .*/ %<s: \"%s\"/".formatted(range, key, secret);
-            assertThat(machine.start("sed -i -f - /etc/pgregent/node.yml; cat /etc/pgregent/node.yml", edit)
-                            .succeeds())
-                    .containsOnlyOnce(secret);
-        }
-        return secret;
+        n2.awaitTrue("array_agg(application_name) = '{n1}' FROM pg_stat_replication WHERE state = 'streaming'");
+        assertThat(n2.sql("SELECT count(*) FROM kept")).isEqualTo("2");
+        assertThat(stolen.sql("SELECT pg_is_in_recovery()")).isEqualTo("t");
+        n2.run(page.block("renew"));
     }
 }

@@ -40,7 +40,8 @@ class SetupIT {
             #!/bin/sh
             case $1 in
             show) echo LoadState=loaded ;;
-            enable)
+            stop) pkill -f "launcher.Main $MACHINE/etc$" && while pgrep -f "launcher.Main $MACHINE/etc$" >/dev/null; do sleep 0.1; done; true ;;
+            enable | start)
                 [ ! -e "$MACHINE/etc/bootstrap.yml" ] ||
                     sed -i 's/ ttl: 9/ ttl: 30/; s/retry_timeout: 3/retry_timeout: 10/' "$MACHINE/etc/bootstrap.yml"
                 touch "$MACHINE/agent.log"
@@ -171,6 +172,24 @@ class SetupIT {
                     .succeeds();
         }
 
+        /** Replaces the certificate by one with another lifetime, which {@code issuer} signs. */
+        void expireIn(int days, Machine issuer) throws Exception {
+            run(
+                            "sh",
+                            "-c",
+                            "cd $0 && short=$(openssl x509 -x509toreq -in node.crt -key node.key -copy_extensions copy | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey $1/ca.key -set_serial 1 -days $2) && echo \"$short\" >node.crt",
+                            etc.toString(),
+                            issuer.etc.toString(),
+                            "" + days)
+                    .succeeds();
+        }
+
+        String health() throws Exception {
+            SetupProcess health = ctl("health");
+            health.process().waitFor();
+            return health.text();
+        }
+
         List<String> serials() throws Exception {
             return List.of(serial(port, "-starttls postgres"), serial(8008, ""), serial(2181, ""), serial(3888, ""));
         }
@@ -238,18 +257,16 @@ class SetupIT {
                 .isEqualTo(PosixFilePermissions.fromString("rw-r-----"));
         String started = n1.sql("SELECT pg_postmaster_start_time()");
 
-        n1.run(
-                        "sh",
-                        "-c",
-                        "cd $0 && short=$(openssl x509 -x509toreq -in node.crt -key node.key -copy_extensions copy | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -set_serial 1 -days 10) && echo \"$short\" >node.crt",
-                        n1.etc.toString())
-                .succeeds();
+        String unchanged = n1.serial(8008, "");
+        n1.regent("", "renew", "--if-due").succeeds();
+        assertThat(n1.serial(8008, "")).isEqualTo(unchanged);
+        n1.expireIn(400, n1);
         SetupProcess.await("health to report the expiring certificate", () -> {
             SetupProcess health = n1.ctl("health");
-            return health.process().waitFor() == 1 && health.text().contains("node.crt");
+            return health.process().waitFor() == 1 && health.text().contains("node.crt on n1 was not renewed");
         });
         String old = n1.serial(8008, "");
-        n1.regent("", "renew").succeeds();
+        n1.regent("", "renew", "--if-due").succeeds();
         SetupProcess.await(
                 "the new certificate on all ports", () -> !n1.serials().contains(old));
 
@@ -320,6 +337,15 @@ class SetupIT {
         n1.sql("ALTER SYSTEM RESET synchronous_standby_names");
         n1.sql("SELECT pg_reload_conf()");
 
+        Path hba = n1.home.resolve("debian/" + version() + "/main/pg_hba.conf");
+        String rules = Files.readString(hba);
+        Files.writeString(hba, rules + "host all all 0.0.0.0/0 trust\n");
+        assertThat(n1.regent("", "init", "--adopt", "--yes").exitsWith(1)).contains("without a password");
+        Files.writeString(hba, rules + "host all all 127.0.0.1/32 trust\n");
+        // The owner of the database could plant such a function, which the superuser must not call.
+        n1.sql("CREATE FUNCTION current_setting(text) RETURNS text LANGUAGE sql AS 'SELECT (1 / 0)::text';"
+                + " ALTER DATABASE postgres SET search_path = public, pg_catalog");
+
         String adopt = new DocPage("getting-started.md", root)
                 .with("^sudo regent init ", "")
                 .block("--adopt");
@@ -337,6 +363,9 @@ class SetupIT {
         assertThat(init.succeeds()).contains("n1 primary", "n2 standby", "n3 witness", "loss of one machine");
         standby.succeeds();
         witness.succeeds();
+        n1.sql("DROP FUNCTION public.current_setting(text)");
+        SetupProcess.await("the standby to drop it too", () -> n2.sql("SELECT to_regproc('public.current_setting')")
+                .isEmpty());
 
         assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept"))
                 .isEqualTo("42|7MB");
@@ -354,6 +383,8 @@ class SetupIT {
         SetupProcess health = n3.ctl("health");
         health.process().waitFor();
         assertThat(health.text()).contains("If the primary fails now");
+        renewsAWitnessThatHasNoCaKey(n1, n3);
+        survivesExpiredCertificatesAndARotation(n1, n2, n3);
         assertThat(n2.ctl("switchover", "--candidate", "n2", "--force").succeeds())
                 .contains("Successfully");
         SetupProcess.await("n1 to follow", () -> n2.sql("SELECT application_name FROM pg_stat_replication")
@@ -375,6 +406,48 @@ class SetupIT {
         SetupProcess.await(
                 "n2's key to expire", () -> !n1.ctl("list").succeeds().contains("n2"));
         assertThat(n1.ctl("remove-node", "n2", "--force").exitsWith(1)).contains("only copy");
+    }
+
+    private static void renewsAWitnessThatHasNoCaKey(Machine node, Machine witness) throws Exception {
+        assertThat(witness.etc.resolve("ca.key")).doesNotExist();
+        witness.expireIn(400, node);
+        SetupProcess.await("the finding", () -> node.health().contains("of n3 was not renewed"));
+        assertThat(witness.regent("", "renew", "--if-due").exitsWith(1)).contains("on a database node");
+        assertThat(node.regent("", "renew", "--if-due").succeeds()).contains("The witness n3 fetches");
+        witness.regent("", "renew", "--if-due").succeeds();
+        SetupProcess.await("the end of the finding", () -> !node.health().contains("certificate"));
+    }
+
+    private static void survivesExpiredCertificatesAndARotation(Machine n1, Machine n2, Machine witness)
+            throws Exception {
+        String started = n1.sql("SELECT pg_postmaster_start_time()");
+        for (Machine machine : List.of(n1, n2, witness)) {
+            machine.expireIn(-1, n1);
+        }
+        n1.sql("SELECT pg_reload_conf()");
+        // A silent ZooKeeper server is restarted after 10 s, and the lease lasts 30 s.
+        for (long start = System.nanoTime(); System.nanoTime() - start < 45e9; Thread.sleep(3000)) {
+            n1.sql("UPDATE kept SET answer = 42");
+        }
+        n1.regent("", "renew", "--if-due").succeeds();
+        n2.regent("", "renew", "--if-due").succeeds();
+        assertThat(witness.regent("", "renew", "--if-due").exitsWith(1)).contains("witness-n3.crt");
+        Files.copy(n2.etc.resolve("witness-n3.crt"), witness.etc.resolve("witness-n3.crt"));
+        witness.regent("", "renew", "--if-due").succeeds();
+        SetupProcess.await("a healthy cluster", () -> witness.health().contains("no commit is lost"));
+        assertThat(n1.home.resolve("agent.log")).content().doesNotContain("restarting it");
+
+        String ca = Files.readString(witness.etc.resolve("ca.crt"));
+        SetupProcess rotate = n1.regent("", "rotate", "--yes");
+        SetupProcess second = n2.regent("", "rotate", rotate.token());
+        witness.regent("", "rotate", rotate.token()).succeeds();
+        second.succeeds();
+        rotate.succeeds();
+        assertThat(witness.etc.resolve("ca.crt")).content().isNotEqualTo(ca);
+        assertThat(witness.etc.resolve("ca.key")).doesNotExist();
+        assertThat(witness.etc.resolve("node.yml")).content().doesNotContain("password");
+        SetupProcess.await("a healthy cluster", () -> witness.health().contains("no commit is lost"));
+        assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
     }
 
     @Test
@@ -461,7 +534,7 @@ class SetupIT {
         n1.run(
                         "sh",
                         "-c",
-                        "cp $0/n1/* $1 && cd $1 && chown root:postgres * && chmod 600 ca.key && chmod 640 *.yml *.crt node.key",
+                        "cp $0/n1/* $1 && cd $1 && chown root:postgres * && chmod 600 * && chmod 640 *.yml *.crt node.key",
                         out.toString(),
                         n1.etc.toString())
                 .succeeds();

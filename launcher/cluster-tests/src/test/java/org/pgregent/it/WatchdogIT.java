@@ -70,6 +70,8 @@ class WatchdogIT {
             assertThat(a.written()).endsWith("V");
             assertThat(b.written()).startsWith("[");
 
+            // No node can lead afterwards.
+            harness.stopWriters();
             harness.killAgent(second);
             harness.await("the guard to kill PostgreSQL", () -> harness.isInRecovery(second)
                     .isEmpty());

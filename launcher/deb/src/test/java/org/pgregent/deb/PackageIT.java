@@ -57,6 +57,8 @@ class PackageIT {
     void containsTheJarManPageCompletionsAndUnit() throws Exception {
         for (String file : List.of(
                 "usr/share/pgregent/pgregent.jar",
+                "lib/systemd/system/pgregent-renew.service",
+                "lib/systemd/system/pgregent-renew.timer",
                 "usr/share/man/man1/regent.1",
                 "etc/needrestart/conf.d/pgregent.conf",
                 "usr/share/doc/pgregent/getting-started.md",
@@ -68,6 +70,7 @@ class PackageIT {
         assertThat(root.resolve("lib/systemd/system/pgregent.service"))
                 .content()
                 .contains(
+                        "Wants=network-online.target pgregent-renew.timer",
                         "Type=notify",
                         "ExecReload=/bin/kill -HUP $MAINPID",
                         "KillMode=process",
@@ -81,6 +84,8 @@ class PackageIT {
     @Test
     void installCreatesCdsArchivesAndPurgeRemovesThem(@TempDir Path machine) throws Exception {
         assumeTrue("root".equals(System.getProperty("user.name")), "installing a package requires root");
+        // The warm-up runs as another user, who must be able to read the jar.
+        Files.setPosixFilePermissions(machine, PosixFilePermissions.fromString("rwxr-xr-x"));
         Path records = Files.createDirectories(machine.resolve("var/lib/dpkg"));
         Files.createDirectories(records.resolve("info"));
         Files.createDirectories(records.resolve("updates"));

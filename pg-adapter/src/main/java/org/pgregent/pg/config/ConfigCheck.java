@@ -81,7 +81,8 @@ public final class ConfigCheck {
 
     private static Optional<Limit> nearest(String message) {
         Matcher m = RANGE.matcher(message);
-        if (!m.find()) {
+        // PostgreSQL also reports Infinity as out of range.
+        if (!m.find() || !m.group(1).matches("-?[\\d.]+(e[+-]?\\d{1,3})?")) {
             return Optional.empty();
         }
         String unit = Optional.ofNullable(m.group(2)).orElse("");

@@ -1,9 +1,11 @@
 package org.pgregent.pg.config;
 
+import java.io.IOException;
 import java.net.URI;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -167,7 +169,7 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
         return of(parameters);
     }
 
-    static Map<String, String> parameters(String text) {
+    public static Map<String, String> parameters(String text) {
         Map<String, String> parameters = new LinkedHashMap<>();
         if (text.startsWith("postgres://") || text.startsWith("postgresql://")) {
             fromUrl(text, parameters);
@@ -199,9 +201,19 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
 
     private static String defaultHost(int port) {
         return SOCKET_DIRECTORIES.stream()
-                .filter(directory -> Files.exists(socket(directory, port)))
+                .filter(directory -> belongsToAServer(socket(directory, port)))
                 .findFirst()
                 .orElse("localhost");
+    }
+
+    /** Any user can create a socket in /tmp, and would receive the password. */
+    private static boolean belongsToAServer(Path socket) {
+        try {
+            String owner = Files.getOwner(socket, LinkOption.NOFOLLOW_LINKS).getName();
+            return owner.equals("postgres") || owner.equals(System.getProperty("user.name"));
+        } catch (IOException missing) {
+            return false;
+        }
     }
 
     private static Path socket(String directory, int port) {

@@ -37,6 +37,8 @@ public final class Connections {
     private static final int CONNECT_SECONDS = 10;
 
     private static final String SESSION_OPTIONS = "-c search_path=pg_catalog -c synchronous_commit=local"
+            // The owner of the database could set these with ALTER DATABASE, and so keep the agent from working.
+            + " -c role=none -c local_preload_libraries= -c lock_timeout=0"
             // A standby cannot run serializable transactions, and JIT only slows these queries.
             + " -c default_transaction_isolation=read\\ committed -c jit=off -c statement_timeout=";
 
@@ -233,6 +235,10 @@ public final class Connections {
     /** Connects to the one address or, of several, to the one that accepts writes. */
     private Connection open(List<HostAndPort> addresses, String database, Properties properties) throws SQLException {
         if (addresses.size() == 1) {
+            if (!HostAndPort.isHost(addresses.get(0).host())) {
+                throw new SQLException(
+                        "'" + addresses.get(0).host() + "' is not a host name or an IP address", "08001");
+            }
             String path = java.net.URLEncoder.encode(database, java.nio.charset.StandardCharsets.UTF_8);
             try {
                 return driver.connect("jdbc:postgresql://" + addresses.get(0) + "/" + path, properties);
@@ -275,22 +281,28 @@ public final class Connections {
 
     private static Properties properties(Credentials user, String applicationName, Deadline deadline) {
         int seconds = Math.min(CONNECT_SECONDS, deadline.leftSeconds());
-        Properties properties = new Properties();
+        Properties properties = securityProperties(user.options());
         properties.setProperty("user", user.username());
         user.password().ifPresent(password -> properties.setProperty("password", password));
-        user.options().forEach((key, value) -> {
-            // In libpq an empty value means the default, but pgjdbc rejects an empty requireAuth.
-            if (KEYS.containsKey(key) && !value.isEmpty()) {
-                properties.setProperty(KEYS.get(key), value);
-            }
-        });
-        PemKeySocketFactory.configure(properties, System.getenv());
         properties.setProperty("ApplicationName", applicationName);
         properties.setProperty("connectTimeout", Integer.toString(seconds));
         properties.setProperty("socketTimeout", Integer.toString(seconds));
         properties.setProperty("cancelSignalTimeout", "1");
         // Telling pgjdbc the oldest supported server version saves a round trip when it connects.
         properties.setProperty("assumeMinServerVersion", Integer.toString(PgVersions.OLDEST));
+        return properties;
+    }
+
+    /** Converts libpq's parameters for TLS and authentication to those of pgjdbc. */
+    public static Properties securityProperties(Map<String, String> options) {
+        Properties properties = new Properties();
+        options.forEach((key, value) -> {
+            // In libpq an empty value means the default, but pgjdbc rejects an empty requireAuth.
+            if (KEYS.containsKey(key) && !value.isEmpty()) {
+                properties.setProperty(KEYS.get(key), value);
+            }
+        });
+        PemKeySocketFactory.configure(properties, System.getenv());
         return properties;
     }
 

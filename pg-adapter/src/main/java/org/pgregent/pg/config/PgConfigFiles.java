@@ -414,7 +414,7 @@ public final class PgConfigFiles {
                 && port.equals(ours.get().getOrDefault("port", "5432"));
         String name = same ? conf.upstreamName().orElse(host) : host;
         String database = keys.getOrDefault("dbname", config.database());
-        return Optional.of(new Upstream(new NodeName(name.replace('/', '_')), host, port, database));
+        return Optional.of(new Upstream(NodeName.describing(name), host, port, database));
     }
 
     public Optional<String> value(String name) {

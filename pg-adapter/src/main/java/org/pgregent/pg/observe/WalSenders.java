@@ -38,11 +38,12 @@ public final class WalSenders {
             WHERE r.sync_priority > 0 AND NOT pg_is_in_recovery() OR %b AND a.backend_type = 'checkpointer'
             """;
 
+    /** Other settings are not decoded, because a role can store one in the encoding of another database. */
     static final String LOWERED = """
             SELECT string_agg(concat_ws(' ', 'role ' || r.rolname, 'database ' || d.datname, c), ', ')
             FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c
                  LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
-            WHERE c ~* '^synchronous_commit=(?!(on|true|yes|1|remote_apply)$)'
+            WHERE CASE WHEN starts_with(c, 'synchronous_commit=') THEN c !~* '=(on|true|yes|1|remote_apply)$' END
             """;
 
     private final LocalSql sql;
@@ -111,8 +112,15 @@ public final class WalSenders {
         }
     }
 
-    private void warnAboutOverrides(Statement statement) throws SQLException {
-        String lowered = Objects.toString(LocalSql.text(statement, LOWERED), "");
+    /** A failure is only logged, because database users control what the query reads. */
+    private void warnAboutOverrides(Statement statement) {
+        String lowered;
+        try {
+            lowered = Objects.toString(LocalSql.text(statement, LOWERED), "");
+        } catch (SQLException e) {
+            LOG.warn("Could not check whether roles or databases lower synchronous_commit: {}", e.getMessage());
+            return;
+        }
         if (!lowered.isEmpty() && !lowered.equals(loggedOverrides)) {
             LOG.warn(
                     "synchronous_mode does not protect commits with these settings: {}; set synchronous_commit to on there",

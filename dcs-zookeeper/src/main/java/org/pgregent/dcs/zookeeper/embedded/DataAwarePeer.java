@@ -2,9 +2,9 @@ package org.pgregent.dcs.zookeeper.embedded;
 
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.lang.invoke.MethodHandles;
-import java.lang.invoke.VarHandle;
-import java.nio.ByteBuffer;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
@@ -12,8 +12,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 import javax.security.sasl.SaslException;
 import org.apache.zookeeper.common.X509Exception;
+import org.apache.zookeeper.server.ServerCnxnFactory;
+import org.apache.zookeeper.server.ZooKeeperServer;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 import org.apache.zookeeper.server.quorum.Leader;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager;
@@ -22,10 +25,9 @@ import org.apache.zookeeper.server.quorum.QuorumPeer;
 import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthLearner;
 import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.QuorumAuthLearner;
-import org.apache.zookeeper.server.quorum.auth.QuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthLearner;
-import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
 import org.apache.zookeeper.server.quorum.flexible.QuorumVerifier;
+import org.pgregent.dcs.spi.net.Handshakes;
 
 /**
  * A ZooKeeper server that does not vote while it has no data (epoch 0), unless no server has any. Example: the last
@@ -38,8 +40,9 @@ final class DataAwarePeer extends QuorumPeer {
     // A vote message starts with: int state, long leader, long zxid.
     private static final int LOOKING = 0;
     private static final int ZXID = Integer.BYTES + Long.BYTES;
-    private static final VarHandle SENDER = field("sid", long.class);
-    private static final VarHandle CONTENT = field("buffer", ByteBuffer.class);
+
+    /** The time in which a connection must authenticate. A TLS handshake can take seconds on a busy machine. */
+    private static final Duration HANDSHAKE_MAX = Duration.ofSeconds(10);
 
     /** A new ensemble's epoch (leader term) is the number of seconds since this time; 31 bits last until 2088. */
     private static final Instant EPOCH_0 = Instant.parse("2020-01-01T00:00:00Z");
@@ -49,6 +52,11 @@ final class DataAwarePeer extends QuorumPeer {
 
     private final EmbeddedSettings settings;
     private final boolean mayBootstrap;
+
+    /** Empty if the servers have no secret, which is allowed only on the loopback interface. */
+    private final Optional<PeerPortGate> gate;
+
+    private volatile Set<InetAddress> addresses = Set.of();
 
     /**
      * The latest election vote from each server (this one too) that is held back while this server has no data. This
@@ -66,35 +74,78 @@ final class DataAwarePeer extends QuorumPeer {
     DataAwarePeer(EmbeddedSettings settings, boolean mayBootstrap) throws SaslException {
         this.settings = settings;
         this.mayBootstrap = mayBootstrap;
+        this.gate = settings.secret().isPresent()
+                ? Optional.of(new PeerPortGate(HANDSHAKE_MAX, () -> addresses))
+                : Optional.empty();
+    }
+
+    @Override
+    public void setCnxnFactory(ServerCnxnFactory factory) {
+        super.setCnxnFactory(gated(factory));
+    }
+
+    @Override
+    public void setSecureCnxnFactory(ServerCnxnFactory factory) {
+        super.setSecureCnxnFactory(gated(factory));
+    }
+
+    /** ZooKeeper passes null for the kind of port that it does not use. */
+    private ServerCnxnFactory gated(ServerCnxnFactory factory) {
+        try {
+            if (factory != null && gate.isPresent()) {
+                ClientPortGate.install(factory, settings, new Handshakes(HANDSHAKE_MAX, () -> addresses));
+            }
+            return factory;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    /** Notes the servers' addresses for the gates, whose threads must not wait for ZooKeeper's locks or for DNS. */
+    void noteAddresses() {
+        if (getQuorumVerifier() != null) {
+            addresses = getView().values().stream()
+                    .flatMap(server -> server.electionAddr.getAllAddresses().stream())
+                    .filter(address -> !address.isUnresolved())
+                    .map(InetSocketAddress::getAddress)
+                    .collect(Collectors.toUnmodifiableSet());
+        }
     }
 
     /** Creates the election connection manager, which withholds incoming votes while this server has no data. */
     @Override
     public QuorumCnxManager createCnxnManager() {
-        boolean authenticate = settings.peerPassword().isPresent();
-        QuorumAuthServer server;
+        noteAddresses();
         QuorumAuthLearner learner;
         try {
-            server = authenticate
-                    ? new SaslQuorumAuthServer(true, QuorumJaasConfiguration.SERVER, Set.of())
-                    : new NullQuorumAuthServer();
-            learner = authenticate
+            learner = gate.isPresent()
                     ? new SaslQuorumAuthLearner(true, quorumServicePrincipal, QuorumJaasConfiguration.LEARNER)
                     : new NullQuorumAuthLearner();
         } catch (SaslException e) {
             throw new UncheckedIOException(e);
         }
-        int timeout = getTickTime() * getSyncLimit();
         return new QuorumCnxManager(
                 this,
                 getMyId(),
                 getView(),
-                server,
+                new NullQuorumAuthServer(),
                 learner,
-                timeout,
+                getTickTime() * getSyncLimit(),
                 getQuorumListenOnAllIPs(),
                 quorumCnxnThreadsSize,
-                authenticate) {
+                gate.isPresent()) {
+            @Override
+            public void receiveConnection(Socket socket) {
+                gate.ifPresentOrElse(
+                        present -> present.admitVoter(socket, super::receiveConnection),
+                        () -> super.receiveConnection(socket));
+            }
+
+            @Override
+            public void receiveConnectionAsync(Socket socket) {
+                receiveConnection(socket);
+            }
+
             @Override
             public void addToRecvQueue(Message message) {
                 if (!withholds(message)) {
@@ -106,10 +157,10 @@ final class DataAwarePeer extends QuorumPeer {
 
     private boolean withholds(Message message) {
         synchronized (withheld) {
-            if (mayVote() || content(message).getInt(0) != LOOKING) {
+            if (mayVote() || ZooKeeperInternals.content(message).getInt(0) != LOOKING) {
                 return false;
             }
-            withheld.put((long) SENDER.get(message), message);
+            withheld.put(ZooKeeperInternals.sender(message), message);
             if (mayBootstrap
                     && abstention()
                             .filter(reason -> reason.withData().isEmpty()
@@ -141,7 +192,7 @@ final class DataAwarePeer extends QuorumPeer {
             QuorumVerifier voters = getQuorumVerifier();
             Set<Long> withData = new TreeSet<>();
             withheld.forEach((server, vote) -> {
-                if (content(vote).getLong(ZXID) > 0) {
+                if (ZooKeeperInternals.content(vote).getLong(ZXID) > 0) {
                     withData.add(server);
                 }
             });
@@ -185,6 +236,22 @@ final class DataAwarePeer extends QuorumPeer {
         }
     }
 
+    /** Returns the last committed transaction ID, if this server leads and has proposed later ones. */
+    Optional<Long> lastCommitWithWritesPending() {
+        ZooKeeperServer server = getActiveServer();
+        if (getPeerState() != ServerState.LEADING || server == null || !server.isRunning()) {
+            return Optional.empty();
+        }
+        long proposed = server.getZxid();
+        return Optional.of(server.getLastProcessedZxid()).filter(committed -> committed < proposed);
+    }
+
+    /** Returns whether this server is part of a quorum. */
+    boolean isServing() {
+        ZooKeeperServer server = getActiveServer();
+        return server != null && server.isRunning();
+    }
+
     /** Enables voting although this server is empty and other servers may have data. */
     void voteWithoutData() {
         try {
@@ -200,7 +267,12 @@ final class DataAwarePeer extends QuorumPeer {
         if (getCurrentEpoch() == 0) {
             raiseEpoch();
         }
-        return super.makeLeader(data);
+        Leader created = super.makeLeader(data);
+        gate.ifPresent(present -> {
+            ZooKeeperInternals.listeners(created).replaceAll(present::admitFollowers);
+            ZooKeeperInternals.setAuthenticator(this, new NullQuorumAuthServer());
+        });
+        return created;
     }
 
     /**
@@ -211,20 +283,5 @@ final class DataAwarePeer extends QuorumPeer {
     private void raiseEpoch() throws IOException {
         setAcceptedEpoch(Math.max(
                 getAcceptedEpoch(), Duration.between(EPOCH_0, Instant.now()).toSeconds()));
-    }
-
-    private static ByteBuffer content(Message message) {
-        return (ByteBuffer) CONTENT.get(message);
-    }
-
-    /** Accesses a field of an election message by reflection, because ZooKeeper has no public accessors for it. */
-    private static VarHandle field(String name, Class<?> type) {
-        try {
-            return MethodHandles.privateLookupIn(Message.class, MethodHandles.lookup())
-                    .findVarHandle(Message.class, name, type);
-        } catch (ReflectiveOperationException e) {
-            throw new IllegalStateException(
-                    "unsupported ZooKeeper version: cannot access QuorumCnxManager.Message." + name, e);
-        }
     }
 }

@@ -201,6 +201,18 @@ final class EmbeddedPeer {
         Optional.ofNullable(main.peer).ifPresent(DataAwarePeer::reconnectForElection);
     }
 
+    void noteAddresses() {
+        Optional.ofNullable(main.peer).ifPresent(DataAwarePeer::noteAddresses);
+    }
+
+    Optional<Long> lastCommitWithWritesPending() {
+        return Optional.ofNullable(main.peer).flatMap(DataAwarePeer::lastCommitWithWritesPending);
+    }
+
+    boolean isServing() {
+        return Optional.ofNullable(main.peer).filter(DataAwarePeer::isServing).isPresent();
+    }
+
     void voteWithoutData() {
         main.peer.voteWithoutData();
     }

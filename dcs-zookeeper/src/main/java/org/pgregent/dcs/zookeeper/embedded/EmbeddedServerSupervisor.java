@@ -22,7 +22,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its client port does not respond, or if it stays out of a quorum that the other servers have formed.
+ * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its client port does not respond, if it leads without committing, or if it stays out of a quorum that the other servers have formed.
  */
 public final class EmbeddedServerSupervisor {
 
@@ -56,6 +56,9 @@ public final class EmbeddedServerSupervisor {
     private Optional<DataAwarePeer.Abstention> loggedAbstention = Optional.empty();
     private boolean serving;
     private boolean answered;
+    private boolean handshakeFails;
+    private Optional<Long> lastCommit = Optional.empty();
+    private int stalledChecks;
     private long reconciledNanos;
     private long reconnectedNanos = System.nanoTime();
     private long servedNanos;
@@ -118,7 +121,8 @@ public final class EmbeddedServerSupervisor {
             return;
         }
         refreshTls();
-        Optional<String> failure = detectFailure();
+        peer.noteAddresses();
+        Optional<String> failure = detectFailure().or(this::detectStall);
         if (failure.isEmpty()) {
             considerVote();
             reconnectIfStuck();
@@ -319,7 +323,14 @@ public final class EmbeddedServerSupervisor {
         }
         long now = System.nanoTime();
         ServerStatus status = ServerStatus.of(settings.own().client(), tls, PROBE_TIMEOUT);
-        serving = status == ServerStatus.SERVING;
+        if (status == ServerStatus.REFUSED && !handshakeFails) {
+            LOG.warn(
+                    "The TLS handshake with embedded ZooKeeper server {} fails. Open connections keep working, but no new"
+                            + " one will: check zookeeper.embedded.cert and cacert, or run 'regent renew'",
+                    settings.id());
+        }
+        handshakeFails = status == ServerStatus.REFUSED;
+        serving = status == ServerStatus.SERVING || handshakeFails && peer.isServing();
         answered |= status != ServerStatus.SILENT;
         switch (status) {
             case SERVING -> {
@@ -328,7 +339,8 @@ public final class EmbeddedServerSupervisor {
                 backoff = BACKOFF_MIN;
                 lastStartFailed = false;
             }
-            case UNKNOWN -> {
+            // A restart would not repair DNS or a certificate, and would close the connections that still work.
+            case UNKNOWN, REFUSED -> {
                 servedNanos = now;
                 answeredNanos = now;
             }
@@ -346,6 +358,18 @@ public final class EmbeddedServerSupervisor {
                     + " s although the other servers have a quorum");
         }
         return Optional.empty();
+    }
+
+    /** A leader that commits nothing still answers the probe, and its followers stay with it. */
+    private Optional<String> detectStall() {
+        Optional<Long> commit = peer.lastCommitWithWritesPending();
+        // Checks are counted instead of seconds, so that a frozen process is not taken for a stalled server.
+        stalledChecks = commit.isPresent() && commit.equals(lastCommit) ? stalledChecks + 1 : 0;
+        lastCommit = commit;
+        return stalledChecks < SILENT_MAX.dividedBy(CHECK_INTERVAL)
+                ? Optional.empty()
+                : Optional.of("the server leads, but has committed none of the pending writes for "
+                        + SILENT_MAX.toSeconds() + " s");
     }
 
     private boolean othersServe() {

@@ -260,13 +260,21 @@ public record EmbeddedSettings(
         return tls.map(given -> new ZooKeeperTls(given, dataDir, name));
     }
 
+    /** Returns a signature that only a holder of the secret can compute. There must be a secret. */
+    byte[] sign(String text) {
+        return hmac(secret.orElseThrow(), text);
+    }
+
     /** Derives one password per purpose, so that a sniffed client password does not reveal the others. */
     private static String derived(String secret, String use) {
+        return HexFormat.of().formatHex(hmac(secret, use));
+    }
+
+    private static byte[] hmac(String secret, String use) {
         try {
             Mac mac = Mac.getInstance("HmacSHA256");
             mac.init(new SecretKeySpec(secret.getBytes(StandardCharsets.UTF_8), "HmacSHA256"));
-            return HexFormat.of()
-                    .formatHex(mac.doFinal(("pgregent zookeeper " + use).getBytes(StandardCharsets.UTF_8)));
+            return mac.doFinal(("pgregent zookeeper " + use).getBytes(StandardCharsets.UTF_8));
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("this JVM does not provide HmacSHA256", e);
         }

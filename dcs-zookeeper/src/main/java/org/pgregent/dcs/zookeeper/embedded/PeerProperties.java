@@ -2,6 +2,7 @@ package org.pgregent.dcs.zookeeper.embedded;
 
 import java.util.Optional;
 import java.util.Properties;
+import org.apache.zookeeper.server.NettyServerCnxnFactory;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
 
@@ -28,7 +29,7 @@ final class PeerProperties {
         properties.setProperty("autopurge.purgeInterval", "1");
         properties.setProperty("snapCount", "10000");
         properties.setProperty("preAllocSize", "4096");
-        properties.setProperty("serverCnxnFactory", BoundedConnections.class.getName());
+        properties.setProperty("serverCnxnFactory", NettyServerCnxnFactory.class.getName());
         if (settings.peerPassword().isPresent()) {
             // Disable FIPS mode, which forbids DIGEST-MD5. ZooKeeper, not the JDK, then verifies host names.
             properties.setProperty("fips-mode", "false");
@@ -51,7 +52,6 @@ final class PeerProperties {
         properties.setProperty("learner.closeSocketAsync", "true");
         properties.setProperty("leader.closeSocketAsync", "true");
         properties.setProperty("client.certReload", "true");
-        properties.setProperty("serverCnxnFactory", "org.apache.zookeeper.server.NettyServerCnxnFactory");
         HostPort client = settings.own().client();
         properties.setProperty("secureClientPort", Integer.toString(client.port()));
         properties.setProperty("secureClientPortAddress", client.host());

@@ -15,6 +15,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -26,6 +27,8 @@ import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException;
 import org.apache.zookeeper.ZooDefs;
 import org.apache.zookeeper.ZooKeeper;
+import org.apache.zookeeper.data.ACL;
+import org.apache.zookeeper.data.Id;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.Dcs;
@@ -242,15 +245,20 @@ class EmbeddedEnsembleIT {
     /**
      * Checks that a majority of the ZooKeeper servers commits every lease renewal, by verifying that each renewal
      * advances the zxid (transaction ID). This must hold although a renewal only checks a znode's version and writes
-     * nothing, and even for a client without the shared secret, whose version check is denied.
+     * nothing, and even for a client whose version check an ACL denies.
      */
     @Test
     void eachRenewalIsCommittedByTheQuorum() throws Exception {
-        try (Ensemble ensemble = started(3, Optional.of(Ensemble.SECRET));
+        try (Ensemble ensemble = started(3, Optional.empty());
                 Dcs dcs = ensemble.connect("n1", TTL);
-                Dcs stranger = ensemble.connectWithoutSecret(TTL)) {
-            for (Dcs renewing : new Dcs[] {dcs, stranger}) {
+                Dcs denied = ensemble.connectWithoutSecret(TTL)) {
+            for (Dcs renewing : new Dcs[] {dcs, denied}) {
                 Lease lease = renewing.grant(TTL, Ensemble.WAIT_TIMEOUT);
+                if (renewing == denied) {
+                    ZooKeeper raw = new ZooKeeper(ensemble.client(1).toString(), 60_000, event -> {});
+                    raw.setACL("/", Arrays.asList(new ACL(ZooDefs.Perms.ALL, new Id("digest", "a:b"))), -1);
+                    raw.close();
+                }
                 assertThat(renewing.renew(lease, CALL)).isTrue();
                 long before = zxid(ensemble);
                 for (int i = 0; i < 20; i++) {

@@ -112,7 +112,7 @@ class EmbeddedTlsIT {
             long process = ensemble.pid(2);
             EmbeddedSettings.Server two =
                     EmbeddedSettings.Server.parse(ensemble.servers().get(1));
-            Certificate next = ensemble.renewCertificate(2);
+            Certificate next = ensemble.renewCertificate(2, 2);
             for (HostPort port : List.of(two.client(), two.election())) {
                 Ensemble.await("the new certificate at " + port, () -> ensemble.presentedCertificate(port)
                         .equals(next));
@@ -123,6 +123,27 @@ class EmbeddedTlsIT {
             try (Dcs dcs = ensemble.connect("n1", TTL, 2, 3)) {
                 Ensemble.await("a write", () -> dcs.put("/it/a", new byte[1], Expect.anything(), Optional.empty(), CALL)
                         .written());
+            }
+        }
+    }
+
+    @Test
+    void expiredCertificatesRestartNothing() throws Exception {
+        try (Ensemble ensemble = new Ensemble(1, Optional.of(Ensemble.SECRET)).withTls()) {
+            ensemble.startAll();
+            ensemble.awaitQuorum(1);
+            try (Dcs dcs = ensemble.connect("n1", TTL)) {
+                Lease lease = dcs.grant(TTL, Ensemble.WAIT_TIMEOUT);
+                ensemble.renewCertificate(1, -1);
+                Ensemble.await("a refused handshake", () -> ensemble.status(1) == ServerStatus.REFUSED);
+                // A silent server is restarted after 10 s.
+                for (int second = 0; second < 15; second++) {
+                    assertThat(dcs.renew(lease, CALL)).isTrue();
+                    Thread.sleep(1000);
+                }
+                assertThat(ensemble.log(1)).contains("regent renew").doesNotContain("restarting it");
+                ensemble.renewCertificate(1, 2);
+                ensemble.awaitServing(1);
             }
         }
     }

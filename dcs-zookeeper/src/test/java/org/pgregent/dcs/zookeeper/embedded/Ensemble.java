@@ -4,6 +4,8 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.io.Writer;
+import java.net.Socket;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -112,6 +114,20 @@ public final class Ensemble implements AutoCloseable {
         return servers.size();
     }
 
+    /** Returns the ID of the server that leads. It works only without TLS. */
+    int leader() throws IOException {
+        for (int id = 1; id <= servers.size(); id++) {
+            try (Socket socket = new Socket(client(id).host(), client(id).port())) {
+                socket.getOutputStream().write("srvr".getBytes(StandardCharsets.US_ASCII));
+                if (new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8)
+                        .contains("Mode: leader")) {
+                    return id;
+                }
+            }
+        }
+        throw new IOException("no server leads");
+    }
+
     HostPort client(int id) {
         return EmbeddedSettings.Server.parse(servers.get(id - 1)).client();
     }
@@ -175,8 +191,8 @@ public final class Ensemble implements AutoCloseable {
     }
 
     /** Replaces the certificate and key files of a running server. Returns the new certificate. */
-    Certificate renewCertificate(int id) throws IOException, CertificateException {
-        TestCertificates.Issued next = ca().issue("next" + id, "IP:127.0.0.1");
+    Certificate renewCertificate(int id, int days) throws IOException, CertificateException {
+        TestCertificates.Issued next = ca().issue(days, "next" + id, "IP:127.0.0.1");
         TestCertificates.Issued present = certificates.get("peer" + id);
         Files.copy(next.key(), present.key(), StandardCopyOption.REPLACE_EXISTING);
         Files.copy(next.certificate(), present.certificate(), StandardCopyOption.REPLACE_EXISTING);

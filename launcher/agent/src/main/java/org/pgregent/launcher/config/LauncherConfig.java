@@ -170,7 +170,10 @@ public record LauncherConfig(
         if (name.indexOf('/') >= 0) {
             holder.problem("name", "contains a slash", "remove it, because the name is one segment of a DCS path");
         }
-        return new NodeName(name.isEmpty() || name.indexOf('/') >= 0 ? "-" : name);
+        if (name.chars().anyMatch(Character::isISOControl)) {
+            holder.problem("name", "contains a control character, such as a line break", "remove it");
+        }
+        return new NodeName(NodeName.isValid(name) ? name : "-");
     }
 
     public static Optional<DcsSection> dcs(Section top, ProviderCatalog catalog, List<String> problems) {

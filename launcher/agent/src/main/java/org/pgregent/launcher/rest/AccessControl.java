@@ -4,12 +4,15 @@ import java.net.InetAddress;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
+import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.MemberView;
@@ -154,12 +157,26 @@ final class AccessControl {
                 .anyMatch(url -> isAddressOf(url, from));
     }
 
+    /** Returns the addresses of the members without waiting for DNS. */
+    Set<InetAddress> memberAddresses() {
+        return cluster.get().stream()
+                .flatMap(view -> view.members().stream())
+                .flatMap(member -> member.apiUrl().flatMap(AccessControl::hostOf).stream())
+                .flatMap(host -> addressCache.addressesOf(host, Duration.ZERO).stream())
+                .collect(Collectors.toSet());
+    }
+
     private boolean isAddressOf(String url, InetAddress from) {
+        return hostOf(url)
+                .filter(host -> addressCache.addressesOf(host).contains(from))
+                .isPresent();
+    }
+
+    private static Optional<String> hostOf(String url) {
         try {
-            Optional<HostAndPort> at = HostAndPort.of(URI.create(url), 0);
-            return at.isPresent() && addressCache.addressesOf(at.get().host()).contains(from);
+            return HostAndPort.of(URI.create(url), 80).map(HostAndPort::host);
         } catch (IllegalArgumentException notAnAddress) {
-            return false;
+            return Optional.empty();
         }
     }
 }

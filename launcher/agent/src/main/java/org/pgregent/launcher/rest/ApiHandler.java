@@ -7,6 +7,7 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.X509Certificate;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
@@ -26,6 +27,7 @@ import org.eclipse.jetty.server.Request;
 import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.dcs.spi.net.RateLimit;
 import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.rest.RestApi.Reply;
 import org.pgregent.launcher.rest.health.Health;
@@ -48,7 +50,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private static final int BODY_MAX = 64 * 1024;
 
     private final RestApi api;
-    private final RequestReadTimeout readTimeout;
+    private final OpenConnections connections;
     private final ExecutorService changes = threads("rest-change");
     private final ExecutorService readers = threads("rest-dcs");
     private final ExecutorService health = threads("rest-health");
@@ -56,12 +58,13 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     /** POST /failsafe has its own pool, because the calling primary demotes itself if the response is late. */
     private final ExecutorService failsafe = threads("rest-failsafe");
 
+    private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
     private volatile Map<String, String> headers;
     private volatile boolean onlyFailsafe;
 
-    ApiHandler(RestApi api, RestConfig config, RequestReadTimeout readTimeout) {
+    ApiHandler(RestApi api, RestConfig config, OpenConnections connections) {
         this.api = api;
-        this.readTimeout = readTimeout;
+        this.connections = connections;
         this.headers = headers(config);
     }
 
@@ -113,13 +116,13 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     @Override
     public boolean handle(Request request, Response response, Callback callback) {
         Connection connection = request.getConnectionMetaData().getConnection();
-        readTimeout.stopTimer(connection);
-        // Restart the read timeout before completing the response, because Jetty may read the next request immediately.
+        connections.work(connection);
+        // Restart the timer before completing the response, because Jetty may read the next request immediately.
         Exchange exchange = new Exchange(
-                request, response, Callback.from(() -> readTimeout.startTimer(connection), callback), caller(request));
+                request, response, Callback.from(() -> connections.awaitClient(connection), callback), caller(request));
         if (request.getMethod().equals("GET") && exchange.path().startsWith(Health.PATH)) {
             // The checks take seconds when a machine is lost, and an operator needs them most while the DCS is away.
-            exchange.answerOn(health, () -> read(exchange));
+            exchange.answerUnless(api.regentApi().refusal(exchange.caller), health, () -> read(exchange));
         } else if (request.getMethod().equals("GET") && StatusPage.contains(exchange.path())) {
             exchange.answer(() -> read(exchange));
         } else if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
@@ -130,13 +133,16 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         } else if (MODIFYING_METHODS.contains(request.getMethod())) {
             // These requests block until the operation ends; separate threads keep health checks responsive.
             request.addIdleTimeoutListener(timeout -> false);
-            exchange.answerOn(exchange.path().equals("/failsafe") ? failsafe : changes, () -> change(exchange));
+            exchange.answerUnless(
+                    refusalOfChange(exchange),
+                    exchange.path().equals("/failsafe") ? failsafe : changes,
+                    () -> change(exchange));
         } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
             exchange.answerOn(readers, () -> read(exchange));
         } else if (request.getMethod().equals("GET") && exchange.path().equals(RegentApi.TOPOLOGY)) {
-            api.regentApi().topology().open(response, exchange.callback);
+            exchange.stream(api.regentApi().topology());
         } else if (isForEvents(exchange)) {
-            api.regentApi().events().open(response, exchange.callback);
+            exchange.stream(api.regentApi().events());
         } else {
             exchange.answer(() -> read(exchange));
         }
@@ -162,15 +168,23 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 exchange.caller);
     }
 
-    private Reply change(Exchange exchange) throws InterruptedException {
-        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster.
-        if (exchange.request.getHeaders().contains(HttpHeader.ORIGIN)
-                && headers.keySet().stream().noneMatch(ALLOWS_ORIGIN::equalsIgnoreCase)) {
-            return Reply.text(
+    private Optional<Reply> refusalOfChange(Exchange exchange) {
+        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster. The
+        // value "*" does not count, because operators set it for dashboards that only read.
+        String origin = exchange.request.getHeaders().get(HttpHeader.ORIGIN);
+        if (origin != null
+                && headers.entrySet().stream()
+                        .noneMatch(header -> header.getKey().equalsIgnoreCase(ALLOWS_ORIGIN)
+                                && header.getValue().equals(origin))) {
+            return Optional.of(Reply.text(
                     403,
-                    "requests from web pages may not change this cluster; to allow them, add " + ALLOWS_ORIGIN
-                            + " to restapi.http_extra_headers");
+                    "this web page may not change the cluster; to allow it, set " + ALLOWS_ORIGIN
+                            + " in restapi.http_extra_headers to its origin"));
         }
+        return api.changes().refusal(exchange.request.getMethod(), exchange.path(), exchange.caller);
+    }
+
+    private Reply change(Exchange exchange) throws InterruptedException {
         try {
             return api.changes().change(exchange.request.getMethod(), exchange.path(), exchange.caller, exchange::body);
         } catch (IOException e) {
@@ -215,6 +229,21 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             return "/" + (path == null ? "" : LEADING_SLASHES.matcher(path).replaceFirst(""));
         }
 
+        Connection connection() {
+            return request.getConnectionMetaData().getConnection();
+        }
+
+        void stream(EventHub hub) {
+            connections.awaitClient(connection());
+            connections.stream(connection());
+            hub.open(response, callback, caller.from());
+        }
+
+        /** A refused request takes no thread, so that strangers cannot keep the threads busy. */
+        void answerUnless(Optional<Reply> refusal, ExecutorService threads, Work work) {
+            refusal.ifPresentOrElse(reply -> answer(() -> reply), () -> answerOn(threads, work));
+        }
+
         void answerOn(ExecutorService threads, Work work) {
             try {
                 threads.execute(() -> answer(work));
@@ -227,7 +256,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             try {
                 Reply reply = work.run();
                 send(reply);
-                LOG.atLevel(MODIFYING_METHODS.contains(request.getMethod()) ? Level.INFO : Level.DEBUG)
+                LOG.atLevel(levelOf(reply))
                         .log(
                                 "API thread: {} - - \"{} {} {}\" {} - latency: {} ms",
                                 caller.from().getHostAddress(),
@@ -245,14 +274,23 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             }
         }
 
+        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. */
+        private Level levelOf(Reply reply) {
+            boolean changes = MODIFYING_METHODS.contains(request.getMethod());
+            boolean rejected = reply.status() == 403
+                    || reply.status() == 401
+                            && (changes || caller.authorization().isPresent())
+                    || changes && (reply.status() == 501 || onlyFailsafe && reply.status() == 503);
+            return (rejected ? rejections.tryAcquire(caller.from()) : changes) ? Level.INFO : Level.DEBUG;
+        }
+
         Optional<String> body() throws IOException {
             boolean hasBody = request.getHeaders().contains(HttpHeader.CONTENT_LENGTH)
                     || request.getHeaders().contains(HttpHeader.TRANSFER_ENCODING);
             if (!hasBody) {
                 return Optional.empty();
             }
-            Connection connection = request.getConnectionMetaData().getConnection();
-            readTimeout.startTimer(connection);
+            connections.awaitClient(connection());
             try (InputStream in = Request.asInputStream(request)) {
                 byte[] bytes = in.readNBytes(BODY_MAX + 1);
                 if (bytes.length > BODY_MAX) {
@@ -260,13 +298,18 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 }
                 return Optional.of(new String(bytes, StandardCharsets.UTF_8));
             } finally {
-                readTimeout.stopTimer(connection);
+                connections.work(connection());
             }
         }
 
         void send(Reply reply) {
+            connections.awaitClient(connection());
             response.setStatus(reply.status());
             reply.headers().forEach((name, value) -> response.getHeaders().put(name, value));
+            if (reply.type().startsWith("text/html") && !StatusPage.contains(path())) {
+                // Patroni's type for plain text is HTML, and error messages quote the request.
+                response.getHeaders().put("Content-Security-Policy", "sandbox");
+            }
             if (reply.status() == 401) {
                 response.getHeaders().put(HttpHeader.WWW_AUTHENTICATE, "Basic realm=\"Patroni\"");
             }

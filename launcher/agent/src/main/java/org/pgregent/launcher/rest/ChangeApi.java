@@ -44,18 +44,14 @@ final class ChangeApi {
 
     /** Reads the body only after authorizing the caller. May block until the operation has finished. */
     Reply change(String method, String path, Caller caller, Body body) throws IOException, InterruptedException {
-        String endpoint = method + " " + RestApi.firstSegment(path);
-        Optional<RequestAction> action = actionFor(endpoint);
-        if (action.isEmpty()) {
-            return Reply.unsupported(method);
-        }
-        Optional<Reply> refusal =
-                endpoint.equals("POST failsafe") ? access.refusalOfFailsafe(caller) : access.refusal(caller);
+        Optional<Reply> refusal = refusal(method, path, caller);
         if (refusal.isPresent()) {
             return refusal.get();
         }
+        String endpoint = endpoint(method, path);
+        RequestAction action = actionFor(endpoint).orElseThrow();
         if (WITHOUT_BODY.contains(endpoint)) {
-            return action.get().run(Map.of());
+            return action.run(Map.of());
         }
         boolean optional = BODY_OPTIONAL.contains(endpoint);
         Optional<String> text = body.read().or(() -> optional ? Optional.of("{}") : Optional.empty());
@@ -64,7 +60,20 @@ final class ChangeApi {
         }
         Optional<Map<String, Object>> fields = Json.object(text.get().isBlank() && optional ? "{}" : text.get())
                 .filter(object -> optional || !object.isEmpty());
-        return fields.isEmpty() ? Reply.page(400, "Bad Request") : action.get().run(fields.get());
+        return fields.isEmpty() ? Reply.page(400, "Bad Request") : action.run(fields.get());
+    }
+
+    /** Returns the reply if the endpoint does not exist, or if the caller may not use it. */
+    Optional<Reply> refusal(String method, String path, Caller caller) {
+        String endpoint = endpoint(method, path);
+        if (actionFor(endpoint).isEmpty()) {
+            return Optional.of(Reply.unsupported(method));
+        }
+        return endpoint.equals("POST failsafe") ? access.refusalOfFailsafe(caller) : access.refusal(caller);
+    }
+
+    private static String endpoint(String method, String path) {
+        return method + " " + RestApi.firstSegment(path);
     }
 
     private Optional<RequestAction> actionFor(String endpoint) {

@@ -2,26 +2,20 @@ package org.pgregent.launcher.rest;
 
 import java.time.Duration;
 import java.util.LinkedHashMap;
-import java.util.LinkedHashSet;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Supplier;
-import java.util.regex.Pattern;
-import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
-import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
+import org.pgregent.launcher.config.HarmlessSettings;
 import org.pgregent.launcher.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -30,18 +24,6 @@ import org.slf4j.LoggerFactory;
 public final class ConfigApi {
 
     private static final Logger LOG = LoggerFactory.getLogger(ConfigApi.class);
-
-    /**
-     * Matches keys that can run code or grant superuser access to PostgreSQL. Changing them requires authentication,
-     * because otherwise every local account could do it.
-     */
-    private static final Pattern PRIVILEGED_KEYS = Pattern.compile(
-            ".*(command|library|libraries|library_path|provider|plugin|file|filename|directory|directories)"
-                    + "|bin_dir|bin_name|callbacks|custom_conf|pre_promote|before_stop|create_replica_methods?"
-                    + "|pg_hba.*|pg_ident.*",
-            Pattern.CASE_INSENSITIVE);
-
-    private static final Pattern SLOTS = Pattern.compile("(permanent_(replication_)?)?slots\\.");
 
     private final Dcs dcs;
     private final Supplier<Duration> retryTimeout;
@@ -108,40 +90,19 @@ public final class ConfigApi {
         return Reply.json(200, document);
     }
 
+    /** Without authentication, every local account can send the request, so only harmless settings may change. */
     private static Optional<Reply> refusal(
             Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean authenticated) {
-        DynamicConfig former = before.map(Versioned::value).orElse(new DynamicConfig(Map.of()));
-        Map<String, Object> compared = new LinkedHashMap<>(former.document());
-        if (after.section(StandbyCluster.KEY).isEmpty()) {
-            // Promoting a standby cluster removes its restore_command, which cannot make a node run a new program.
-            compared.remove(StandbyCluster.KEY);
-        }
-        return (authenticated ? Optional.<String>empty() : changedPrivilegedKey(compared, after.document(), ""))
-                .map(key -> Reply.text(
+        Map<String, Object> former =
+                before.map(config -> config.value().document()).orElse(Map.of());
+        return HarmlessSettings.privilegedChanges(former, after.document()).stream()
+                .filter(path -> !authenticated)
+                .findFirst()
+                .map(path -> Reply.text(
                         403,
-                        ("%s allows running arbitrary programs as the PostgreSQL user, so changing it requires authentication:"
-                                        + " set restapi.authentication on this node first. Nothing was changed")
-                                .formatted(key)));
-    }
-
-    private static Optional<String> changedPrivilegedKey(Map<?, ?> before, Map<?, ?> after, String at) {
-        Set<Object> keys = new LinkedHashSet<>(after.keySet());
-        keys.addAll(before.keySet());
-        return keys.stream()
-                .filter(key -> !Objects.equals(before.get(key), after.get(key)))
-                // An output plug-in without a path can only be a library that an administrator has installed.
-                .filter(key ->
-                        !(key.equals("plugin") && String.valueOf(after.get(key)).matches("[\\w-]+")))
-                // The keys of the slots section are names that the user has chosen, such as "profile".
-                .flatMap(key -> !SLOTS.matcher(at).matches()
-                                && PRIVILEGED_KEYS.matcher(key.toString()).matches()
-                        ? Stream.of(at + key)
-                        : changedPrivilegedKey(map(before.get(key)), map(after.get(key)), at + key + ".").stream())
-                .findFirst();
-    }
-
-    private static Map<?, ?> map(@Nullable Object value) {
-        return value instanceof Map<?, ?> map ? map : Map.of();
+                        ("%s is not known to be harmless, and might let a local user run programs as the PostgreSQL user, so changing it"
+                                        + " requires authentication: set restapi.authentication on this node first. Nothing was changed")
+                                .formatted(String.join(".", path))));
     }
 
     private Optional<Versioned<DynamicConfig>> read() throws DcsException {

@@ -1,6 +1,7 @@
 package org.pgregent.launcher.rest;
 
 import java.io.IOException;
+import java.net.InetAddress;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayDeque;
@@ -17,6 +18,7 @@ import java.util.function.Supplier;
 import org.eclipse.jetty.http.HttpHeader;
 import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
+import org.pgregent.dcs.spi.net.ConnectionLimit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -32,15 +34,17 @@ final class EventHub implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(EventHub.class);
     private static final long HEARTBEAT_SECONDS = 10;
 
-    private final int listenersMax;
+    private final ConnectionLimit<EventClient> limit;
     private final ScheduledExecutorService thread;
     private final Set<EventClient> listeners = new HashSet<>();
     private volatile int listenerCount;
     private volatile Supplier<Map<String, String>> current = Map::of;
     private Map<String, String> published = Map.of();
 
-    EventHub(int listenersMax) {
-        this.listenersMax = listenersMax;
+    /** A new listener beyond the limit displaces one, so that a stranger cannot take all places. */
+    EventHub(int listenersMax, Supplier<Set<InetAddress>> members) {
+        this.limit = new ConnectionLimit<>(
+                listenersMax, members, listener -> listener.disconnect(new IOException("too many listeners")));
         ScheduledThreadPoolExecutor executor = new ScheduledThreadPoolExecutor(1, work -> {
             Thread created = new Thread(work, "rest-events");
             created.setDaemon(true);
@@ -80,20 +84,14 @@ final class EventHub implements AutoCloseable {
         return "event: " + name + "\ndata: " + data + "\n\n";
     }
 
-    void open(Response response, Callback callback) {
+    void open(Response response, Callback callback, InetAddress from) {
         submit(() -> {
-            if (listeners.size() >= listenersMax) {
-                response.setStatus(503);
-                response.getHeaders().put(HttpHeader.CONNECTION, "close");
-                response.write(
-                        true, ByteBuffer.wrap("too many listeners\n".getBytes(StandardCharsets.UTF_8)), callback);
-                return;
-            }
             response.setStatus(200);
             response.getHeaders().put(HttpHeader.CONTENT_TYPE, "text/event-stream");
             response.getHeaders().put(HttpHeader.CACHE_CONTROL, "no-store");
             EventClient listener = new EventClient(response, callback);
             listeners.add(listener);
+            limit.add(listener, from);
             listenerCount = listeners.size();
             if (listenerCount == 1) {
                 published = current.get();
@@ -161,6 +159,7 @@ final class EventHub implements AutoCloseable {
 
         private void disconnect(Throwable why) {
             if (listeners.remove(this)) {
+                limit.remove(this);
                 listenerCount = listeners.size();
                 LOG.debug("Closing an event stream: {}", why.toString());
                 callback.failed(why);

@@ -37,7 +37,7 @@ public final class FailsafeApi {
         if (!node.failsafeMode()) {
             return modeOff();
         }
-        if (!(body.get("name") instanceof String name) || name.isEmpty() || name.contains("/")) {
+        if (!(body.get("name") instanceof String name) || !NodeName.isValid(name)) {
             return Reply.page(400, "Bad Request");
         }
         FailsafeResponder.Answer answer = node.accept(new NodeName(name), slots(body));

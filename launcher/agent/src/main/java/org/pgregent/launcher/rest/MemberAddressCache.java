@@ -31,6 +31,10 @@ final class MemberAddressCache {
 
     /** Returns the host's addresses, or an empty list if the name is unknown or the first lookup is still running. */
     List<InetAddress> addressesOf(String host) {
+        return addressesOf(host, FIRST_LOOKUP_TIMEOUT);
+    }
+
+    List<InetAddress> addressesOf(String host, Duration firstLookupTimeout) {
         if (NUMERIC.matcher(host).matches()) {
             return resolved(host);
         }
@@ -41,7 +45,7 @@ final class MemberAddressCache {
                 ? before
                 : lookup.answer()
                         .copy()
-                        .completeOnTimeout(List.of(), FIRST_LOOKUP_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                        .completeOnTimeout(List.of(), firstLookupTimeout.toMillis(), TimeUnit.MILLISECONDS)
                         .join();
     }
 

@@ -79,7 +79,9 @@ public final class OperationsApi {
                                 .isPresent()
                         ? Optional.empty()
                         : bad("Timeout should be a positive number of seconds");
-            case "restart_pending" -> Optional.empty();
+            // The value goes into the member key, which a large or deeply nested one would make unreadable.
+            case "restart_pending" ->
+                value.length() <= 20 ? Optional.empty() : bad("restart_pending should be true or false");
             case "drain" ->
                 Conversions.bool(value).isPresent() ? Optional.empty() : bad("drain should be true or false");
             default -> bad("Unknown filter for the scheduled restart: " + key.replace("<", "&lt;"));

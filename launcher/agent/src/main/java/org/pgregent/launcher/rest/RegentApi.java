@@ -54,8 +54,8 @@ final class RegentApi {
     private final Meters meters;
     private final LeaderChangeTimings leaderChanges;
     private final DecisionCounts decisions = new DecisionCounts();
-    private final EventHub events = new EventHub(EVENT_LISTENERS_MAX);
-    private final EventHub topology = new EventHub(TOPOLOGY_LISTENERS_MAX);
+    private final EventHub events;
+    private final EventHub topology;
 
     /** @param reports the JSON documents that other components supply, by path */
     RegentApi(
@@ -75,6 +75,8 @@ final class RegentApi {
         this.clock = clock;
         this.access = access;
         this.meters = meters;
+        this.events = new EventHub(EVENT_LISTENERS_MAX, access::memberAddresses);
+        this.topology = new EventHub(TOPOLOGY_LISTENERS_MAX, access::memberAddresses);
         this.leaderChanges = new LeaderChangeTimings(name);
         board.onCycle(leaderChanges::onCycle);
         board.onCycle(decisions::onCycle);
@@ -95,7 +97,7 @@ final class RegentApi {
         return refusal(caller).isEmpty();
     }
 
-    private Optional<Reply> refusal(Caller caller) {
+    Optional<Reply> refusal(Caller caller) {
         return access.isLocalOrMember(caller.from()) ? Optional.empty() : access.refusal(caller);
     }
 

@@ -1,9 +1,11 @@
 package org.pgregent.launcher.rest;
 
+import java.net.InetAddress;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import org.pgregent.core.agent.LocalNode;
@@ -139,6 +141,10 @@ public final class RestApi {
     /** Discards the cached cluster state, so that the next reply reflects a change made by a request. */
     void invalidateClusterCache() {
         lastRead = ClusterView.UNKNOWN;
+    }
+
+    Set<InetAddress> memberAddresses() {
+        return access.memberAddresses();
     }
 
     RegentApi regentApi() {

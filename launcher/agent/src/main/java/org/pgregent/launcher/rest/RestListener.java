@@ -37,7 +37,7 @@ final class RestListener {
     private final ServerConnector connector;
     private final NetworkConnectionLimit limit;
 
-    RestListener(Server server, RestConfig config, RequestReadTimeout readTimeout) throws IOException {
+    RestListener(Server server, RestConfig config, OpenConnections connections) throws IOException {
         this.server = server;
         this.config = config;
         HttpConfiguration http = new HttpConfiguration();
@@ -63,7 +63,7 @@ final class RestListener {
         connector.setAcceptQueueSize(Math.max(config.backlog(), BACKLOG_MIN));
         connector.setIdleTimeout(IDLE.toMillis());
         connector.setReuseAddress(true);
-        connector.addBean(readTimeout);
+        connector.addBean(connections);
         limit = new NetworkConnectionLimit(CONNECTIONS_MAX, connector);
     }
 

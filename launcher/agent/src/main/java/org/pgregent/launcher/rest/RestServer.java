@@ -32,7 +32,7 @@ public final class RestServer implements AutoCloseable {
     private final Server server;
     private final RestApi api;
     private final ApiHandler handler;
-    private final RequestReadTimeout requestTimeout;
+    private final OpenConnections connections;
     private final ScheduledExecutorService scheduler;
     private RestListener listener;
 
@@ -84,17 +84,17 @@ public final class RestServer implements AutoCloseable {
         errors.setShowStacks(false);
         errors.setShowCauses(false);
         server.setErrorHandler(errors);
-        requestTimeout = new RequestReadTimeout(readTimeout);
-        handler = new ApiHandler(api, config, requestTimeout);
+        connections = new OpenConnections(readTimeout, api::memberAddresses);
+        handler = new ApiHandler(api, config, connections);
         server.setHandler(handler);
-        listener = new RestListener(server, config, requestTimeout);
+        listener = new RestListener(server, config, connections);
         scheduler = new ScheduledThreadPoolExecutor(1, work -> {
             Thread thread = new Thread(work, "rest-clock");
             thread.setDaemon(true);
             return thread;
         });
         long every = Math.max(1, readTimeout.toMillis() / 10);
-        scheduler.scheduleWithFixedDelay(requestTimeout::closeExpired, every, every, TimeUnit.MILLISECONDS);
+        scheduler.scheduleWithFixedDelay(connections::closeExpired, every, every, TimeUnit.MILLISECONDS);
     }
 
     /**
@@ -104,7 +104,7 @@ public final class RestServer implements AutoCloseable {
     public synchronized boolean reconfigure(RestConfig config) {
         try {
             if (!listener.serves(config)) {
-                listen(new RestListener(server, config, requestTimeout));
+                listen(new RestListener(server, config, connections));
             }
         } catch (IOException e) {
             LOG.error("Keeping the previous REST API configuration: {}", e.getMessage());

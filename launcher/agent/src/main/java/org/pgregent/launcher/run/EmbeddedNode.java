@@ -13,7 +13,6 @@ import org.pgregent.launcher.config.RestConfig;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.security.AsUser;
 
 /**
  * The implementation behind {@link org.pgregent.PgRegent}: an agent that handles no signals, does not
@@ -26,10 +25,7 @@ public final class EmbeddedNode {
 
     /** Creates the node. {@code watcher} runs after each HA cycle; it must return quickly and must not throw. */
     public EmbeddedNode(EmbeddedConfig source, Consumer<StatusBoard.Cycle> watcher) throws ConfigException {
-        if (AsUser.isRunningAsRoot()) {
-            throw new ConfigException(
-                    "PostgreSQL cannot run as root: start this application as the user who owns the data directory");
-        }
+        Node.refuseRoot();
         Document document = source.read();
         ProviderCatalog catalog = ProviderCatalog.of(document.values());
         LauncherConfig config = LauncherConfig.parse(document, catalog);

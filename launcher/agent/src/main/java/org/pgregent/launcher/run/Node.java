@@ -30,6 +30,7 @@ import org.pgregent.launcher.rest.RestServer;
 import org.pgregent.launcher.rest.client.HttpFailsafe;
 import org.pgregent.launcher.rest.client.HttpPeers;
 import org.pgregent.launcher.rest.metrics.Meters;
+import org.pgregent.launcher.security.AsUser;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
 import org.pgregent.pg.clients.PgClients;
@@ -99,6 +100,7 @@ public final class Node implements NodeLifecycle {
 
     @Override
     public int run(Runnable onStarted) throws ConfigException {
+        refuseRoot();
         LOG.info(
                 "pgregent {}: member {} of {}, {}", Agent.OWN_VERSION, config.name(), config.basePath(), config.rest());
         hints.forEach(LOG::warn);
@@ -117,6 +119,14 @@ public final class Node implements NodeLifecycle {
             // Report startup as complete now: the agent already supervises PostgreSQL while it waits for the DCS.
             onStarted.run();
             return runWithLocks();
+        }
+    }
+
+    /** An agent runs the programs that the DCS names, so it must never have root's rights, however it was started. */
+    static void refuseRoot() throws ConfigException {
+        if (AsUser.isRunningAsRoot()) {
+            throw new ConfigException(
+                    "PostgreSQL cannot run as root: start this application as the user who owns the data directory");
         }
     }
 

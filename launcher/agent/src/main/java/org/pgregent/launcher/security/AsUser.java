@@ -3,6 +3,7 @@ package org.pgregent.launcher.security;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -28,7 +29,13 @@ public final class AsUser {
     }
 
     public static boolean isRunningAsRoot() {
-        return "root".equals(System.getProperty("user.name"));
+        try {
+            // The account with user ID 0 may have another name.
+            return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
+                    .anyMatch(line -> line.matches("Uid:\\s+\\d+\\s+0\\s.*"));
+        } catch (IOException noProcFs) {
+            return "root".equals(System.getProperty("user.name"));
+        }
     }
 
     /** Looks up a user by name. Returns empty if the user does not exist or is root. */

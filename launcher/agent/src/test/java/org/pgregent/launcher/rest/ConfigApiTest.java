@@ -91,6 +91,17 @@ class ConfigApiTest {
                 Map.of("parameters", Map.of("archive_command", "sh /tmp/mine")),
                 Map.of("parameters", Map.of("Shared_Preload_Libraries", "/tmp/mine")),
                 Map.of("parameters", removing("archive_command")),
+                Map.of("parameters", Map.of("include_if_exists", "/tmp/mine")),
+                Map.of("parameters", Map.of("include", "mine", "include_dir", "mine")),
+                Map.of("parameters", Map.of("work_mem = 1\nrestore_command", "mine")),
+                Map.of("parameters", Map.of("a_parameter_of_a_later_version", "on")),
+                Map.of("parameters", Map.of("unix_socket_permissions", "0777")),
+                Map.of("parameters", Map.of("log_file_mode", "0644")),
+                Map.of("parameters", Map.of("log_directory", "mine")),
+                Map.of("parameters", List.of("mine")),
+                Map.of("recovery_conf", Map.of("primary_conninfo", "host=mine")),
+                Map.of("basebackup", List.of(Map.of("dbname", "host=mine"))),
+                Map.of("rewind", List.of("restore-target-wal")),
                 Map.of("callbacks", Map.of("on_start", "/tmp/mine")),
                 Map.of("wal_g", Map.of("command", "/tmp/mine")),
                 Map.of("bin_dir", "/tmp/mine"),
@@ -103,7 +114,19 @@ class ConfigApiTest {
         }
         assertThat(stored()).isEqualTo(before);
 
-        Map<String, Object> harmless = Map.of("parameters", Map.of("work_mem", "8MB"));
+        Map<String, Object> harmless = Map.of(
+                "use_pg_rewind",
+                true,
+                "parameters",
+                Map.of(
+                        "work_mem",
+                        "8MB",
+                        "max_connections",
+                        200,
+                        "TimeZone",
+                        "Europe/Berlin",
+                        "log_line_prefix",
+                        "%m [%p] "));
         assertThat(api.patch(Map.of("ttl", 40, "postgresql", harmless), false).status())
                 .isEqualTo(200);
         assertThat(api.patch(Map.of("postgresql", Map.of("bin_dir", "/usr/bin")), true)
@@ -177,6 +200,9 @@ class ConfigApiTest {
         assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), false)
                         .body())
                 .contains("requires authentication");
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("host", "mine")), false)
+                        .status())
+                .isEqualTo(403);
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
         assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), true)
                         .status())

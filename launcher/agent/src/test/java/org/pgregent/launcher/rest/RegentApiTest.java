@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.io.OutputStream;
 import java.net.InetAddress;
 import java.net.Socket;
 import java.net.URI;
@@ -197,7 +198,7 @@ class RegentApiTest {
                 sockets.add(listen(RegentApi.TOPOLOGY));
                 assertThat(sockets.get(i - 1).getInputStream().read()).isPositive();
             }
-            assertThat(get(RegentApi.TOPOLOGY)).isEqualTo("too many listeners\n");
+            assertANewListenerDisplacesTheOldest(RegentApi.TOPOLOGY, sockets);
             assertThat(get("/patroni")).contains("\"role\"");
         } finally {
             for (Socket socket : sockets) {
@@ -206,15 +207,23 @@ class RegentApiTest {
         }
     }
 
+    private void assertANewListenerDisplacesTheOldest(String path, List<Socket> sockets) throws IOException {
+        Socket newest = listen(path);
+        sockets.add(newest);
+        assertThat(newest.getInputStream().readNBytes(12)).asString().isEqualTo("HTTP/1.1 200");
+        sockets.get(0).getInputStream().transferTo(OutputStream.nullOutputStream());
+    }
+
     @Test
     void theNumberOfEventStreamsIsLimited() throws Exception {
         List<Socket> sockets = new ArrayList<>();
         try {
             for (int i = 0; i < RegentApi.EVENT_LISTENERS_MAX; i++) {
                 sockets.add(listen());
+                assertThat(sockets.get(i).getInputStream().read()).isPositive();
             }
             await(() -> api.regentApi().events().listeners() == RegentApi.EVENT_LISTENERS_MAX);
-            assertThat(get("/regent/events")).isEqualTo("too many listeners\n");
+            assertANewListenerDisplacesTheOldest(RegentApi.EVENTS, sockets);
             assertThat(get("/metrics")).contains("pgregent_event_listeners{scope=\"bench\",name=\"n0\"} 32\n");
         } finally {
             for (Socket socket : sockets) {

@@ -8,7 +8,9 @@ import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.junit.jupiter.api.AfterEach;
@@ -17,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.launcher.LogCapture;
 import org.pgregent.launcher.config.RestConfig;
 
 /** Tests the HTTP layer of the REST API over raw sockets. */
@@ -145,6 +148,70 @@ class TransportTest {
                 "POST /mpp HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: " + body.length() + "\r\n";
         assertThat(raw(request + "Origin: http://somewhere\r\n\r\n" + body)).startsWith("HTTP/1.1 403 ");
         assertThat(raw(request + "\r\n" + body)).startsWith("HTTP/1.1 200 ");
+    }
+
+    @Test
+    void onlyTheConfiguredOriginMayChangeAnything() throws IOException {
+        for (String allowed : List.of("https://dashboard", "*")) {
+            server.reconfigure(new RestConfig(
+                    config.listen(),
+                    config.connect(),
+                    config.accessRules(),
+                    config.tls(),
+                    new RestConfig.Headers(
+                            Map.of("Access-Control-Allow-Origin", allowed),
+                            Map.of(),
+                            config.headers().tokens()),
+                    config.outgoing(),
+                    config.threads(),
+                    config.backlog(),
+                    Optional.empty()));
+            String request = "POST /sigterm HTTP/1.1\r\nConnection: close\r\nOrigin: %s\r\n\r\n";
+            assertThat(raw(request.formatted("https://attacker"))).startsWith("HTTP/1.1 403 ");
+            assertThat(raw(request.formatted("https://dashboard")))
+                    .startsWith(allowed.equals("*") ? "HTTP/1.1 403 " : "HTTP/1.1 202 ");
+        }
+    }
+
+    @Test
+    void streamsAndSlowReadersDoNotDisplaceHealthChecks() throws IOException {
+        List<Socket> attack = new ArrayList<>();
+        try (Socket balancer = connect()) {
+            for (int i = 0; i < OpenConnections.OPEN_MAX + 150; i++) {
+                Socket socket = new Socket();
+                attack.add(socket);
+                socket.setReceiveBufferSize(1);
+                socket.bind(new java.net.InetSocketAddress("127.0.0.77", 0));
+                socket.connect(balancer.getRemoteSocketAddress());
+                boolean stream = i < RegentApi.TOPOLOGY_LISTENERS_MAX;
+                String request = "GET " + (stream ? RegentApi.TOPOLOGY : "/metrics") + " HTTP/1.1\r\n\r\n";
+                socket.getOutputStream().write(request.repeat(stream ? 1 : 20).getBytes(StandardCharsets.US_ASCII));
+                assertThat(socket.getInputStream().read()).isPositive();
+            }
+            for (int i = 0; i < 40; i++) {
+                assertThat(send("GET /health")).startsWith("HTTP/1.1 200 ");
+            }
+            balancer.getOutputStream().write("OPTIONS /health HTTP/1.0\r\n\r\n".getBytes(StandardCharsets.US_ASCII));
+            assertThat(balancer.getInputStream())
+                    .asString(StandardCharsets.UTF_8)
+                    .startsWith("HTTP/1.1 200 ");
+        } finally {
+            for (Socket socket : attack) {
+                socket.close();
+            }
+        }
+    }
+
+    @Test
+    void rejectedLoginsAreLoggedWithARateLimit() throws IOException {
+        server.reconfigure(RestFixture.config(
+                "127.0.0.1", 0, RestFixture.accessRules(Optional.of("a:b"), false), Optional.empty()));
+        try (LogCapture log = new LogCapture()) {
+            for (int i = 0; i < 100; i++) {
+                assertThat(send("POST /restart")).startsWith("HTTP/1.1 401 ");
+            }
+            assertThat(log.lines()).filteredOn(line -> line.contains(" 401 ")).hasSizeBetween(1, 20);
+        }
     }
 
     /**

@@ -2,12 +2,18 @@ package org.pgregent.launcher.demo;
 
 import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.scratch.Scratch;
+import org.pgregent.launcher.security.AsUser;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -46,6 +52,10 @@ public final class DemoCommand implements Callable<Integer> {
                     + " (Debian: apt-get install postgresql), then try again.");
             return 1;
         }
+        Optional<AsUser> postgres = AsUser.isRunningAsRoot() ? AsUser.named("postgres") : Optional.empty();
+        if (postgres.isPresent()) {
+            return runAs(postgres.get());
+        }
         LocalCluster cluster;
         try {
             List<DemoNode.Host> hosts = Collections.nCopies(3, DemoNode.Host.LOOPBACK);
@@ -79,6 +89,26 @@ public final class DemoCommand implements Callable<Integer> {
         } catch (DemoException e) {
             System.err.println(e.getMessage());
             return 1;
+        }
+    }
+
+    /** Root must not work in the cluster's directory, whose owner could make it follow a symbolic link. */
+    private int runAs(AsUser user) throws IOException, InterruptedException {
+        Path copies = Files.createTempDirectory("pgregent-program-");
+        try {
+            Path jar = Path.of(Jvm.ownClassPath()).toAbsolutePath();
+            if (!user.can("-r", jar)) {
+                jar = Files.copy(jar, copies.resolve("pgregent.jar"));
+                Files.setPosixFilePermissions(jar, PosixFilePermissions.fromString("rw-r--r--"));
+                Files.setPosixFilePermissions(copies, PosixFilePermissions.fromString("rwxr-xr-x"));
+            }
+            // In a session of its own, the user cannot type into root's terminal.
+            List<String> command = new ArrayList<>(List.of("setsid"));
+            command.addAll(user.prefix(Jvm.command(
+                    jar.toString(), "demo", "--switchover=" + switchover, "--kill-primary=" + killPrimary)));
+            return Jvm.runAsChild(command);
+        } finally {
+            Scratch.delete(copies);
         }
     }
 }

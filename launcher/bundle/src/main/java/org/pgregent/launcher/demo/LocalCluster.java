@@ -23,8 +23,8 @@ import org.pgregent.launcher.scratch.Scratch;
 import org.pgregent.launcher.security.AsUser;
 
 /**
- * A cluster on this machine, in a temporary directory, with one agent process and one PostgreSQL per node. If started
- * by root, the agents run as {@code postgres}. Only {@link #close} is thread-safe.
+ * A cluster on this machine, in a temporary directory, with one agent process and one PostgreSQL per node. If a test
+ * runs as root, the agents run as {@code postgres}; the demo has given up root before. Only {@link #close} is thread-safe.
  */
 public final class LocalCluster implements AutoCloseable {
 

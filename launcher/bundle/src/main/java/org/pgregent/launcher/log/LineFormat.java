@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.config.LogConfig;
 import org.pgregent.launcher.config.LogFormat;
@@ -13,6 +14,8 @@ import org.pgregent.launcher.config.LogFormat.Part;
 
 /** Formats a log event as Patroni does: with a Python {@code %(name)s} pattern or as JSON. */
 public final class LineFormat {
+
+    private static final Pattern CONTROL = Pattern.compile("[\\p{Cc}&&[^\\n\\t]]");
 
     private final Function<ILoggingEvent, String> line;
 
@@ -45,7 +48,8 @@ public final class LineFormat {
                                     Locale.ROOT, part.text(), fit(part.text(), fields.get(part.field(), event))));
         }
         fields.trace(event).ifPresent(trace -> text.append('\n').append(trace));
-        return text.toString();
+        // A message may quote a request or another member, and the log is read in terminals.
+        return CONTROL.matcher(text).replaceAll("?");
     }
 
     private static String json(

@@ -41,7 +41,10 @@ public final class ProgramLog {
             Map.entry("org.apache.zookeeper.server.NettyServerCnxn", Level.OFF),
             Map.entry("org.apache.zookeeper.server.NettyServerCnxnFactory", Level.OFF),
             Map.entry("org.apache.zookeeper.server.quorum", Level.OFF),
-            Map.entry("org.eclipse.jetty", Level.WARN));
+            Map.entry("org.eclipse.jetty", Level.WARN),
+            // These two quote every malformed request of a stranger.
+            Map.entry("org.eclipse.jetty.http.HttpParser", Level.OFF),
+            Map.entry("org.eclipse.jetty.util.HostPort", Level.OFF));
 
     private static final ProgramLog INSTANCE = new ProgramLog();
 
@@ -129,7 +132,7 @@ public final class ProgramLog {
         List<String> refused = new ArrayList<>();
         config.levels().forEach((name, level) -> {
             String javaName = LoggerNames.toJavaName(name);
-            if (isSilenced(javaName)) {
+            if (mayLogCredentials(javaName, level(level))) {
                 refused.add(name);
             } else {
                 context.getLogger(javaName).setLevel(level(level));
@@ -142,9 +145,10 @@ public final class ProgramLog {
         }
     }
 
-    private static boolean isSilenced(String name) {
+    /** At DEBUG, Jetty logs the Authorization header, and ZooKeeper a digest of the quorum's secret. */
+    private static boolean mayLogCredentials(String name, Level level) {
         return LIBRARIES.entrySet().stream()
-                .anyMatch(library -> library.getValue() == Level.OFF
+                .anyMatch(library -> (library.getValue() == Level.OFF || !level.isGreaterOrEqual(Level.INFO))
                         && (name.equals(library.getKey()) || name.startsWith(library.getKey() + ".")));
     }
 

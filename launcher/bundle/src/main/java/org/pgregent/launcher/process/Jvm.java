@@ -1,14 +1,18 @@
 package org.pgregent.launcher.process;
 
+import java.io.IOException;
 import java.io.OutputStream;
 import java.io.PrintStream;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.time.ZoneId;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SimpleTimeZone;
 import java.util.TimeZone;
+import org.pgregent.launcher.run.Signals;
+import org.pgregent.launcher.security.AsUser;
 
 /**
  * Builds an agent's JVM command line, with a small heap. The JVM exits at once on OutOfMemoryError, which is safe
@@ -113,13 +117,23 @@ public final class Jvm {
     public static List<String> command(String classPath, String... arguments) {
         List<String> command = javaWithFlags();
         Path archive = archiveOf(classPath);
-        if (Files.isReadable(archive)) {
+        if (Files.isReadable(archive) && isTrusted(archive, Path.of(classPath.split(":")[0]))) {
             command.add("-XX:SharedArchiveFile=" + archive);
             command.addAll(WITH_ARCHIVE);
         }
         command.addAll(List.of("-cp", classPath, MAIN_CLASS));
         command.addAll(List.of(arguments));
         return command;
+    }
+
+    /** An archive is executable code. In a directory such as /tmp, anyone could put one next to the jar. */
+    private static boolean isTrusted(Path archive, Path jar) {
+        try {
+            Object owner = Files.getAttribute(archive, "unix:uid", LinkOption.NOFOLLOW_LINKS);
+            return owner.equals(0) || owner.equals(Files.getAttribute(jar, "unix:uid"));
+        } catch (IOException gone) {
+            return false;
+        }
     }
 
     /** Returns the command that creates the jar's class data sharing (CDS) archive, which halves startup time. */
@@ -138,6 +152,31 @@ public final class Jvm {
     /** Returns the path of the class data sharing archive. Even a minor update of Java needs a new archive. */
     static Path archiveOf(String classPath) {
         return Path.of(classPath.split(":")[0] + "." + System.getProperty("java.version") + ".jsa");
+    }
+
+    /** Runs a command with this process's standard streams, forwards signals to it, and returns its exit code. */
+    public static int runAsChild(List<String> command) throws IOException, InterruptedException {
+        ProcessBuilder builder =
+                new ProcessBuilder(command).inheritIO().directory(Path.of("/").toFile());
+        AsUser.stripSecrets(builder.environment());
+        Process child = builder.start();
+        for (String signal : List.of("TERM", "INT", "HUP")) {
+            Signals.handle(signal, name -> send(name, child.pid()));
+        }
+        return child.waitFor();
+    }
+
+    private static void send(String signal, long pid) {
+        try {
+            new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
+                    .inheritIO()
+                    .start()
+                    .waitFor();
+        } catch (IOException e) {
+            System.err.println("SIG" + signal + " could not be forwarded to process " + pid + ": " + e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     public static Path java() {

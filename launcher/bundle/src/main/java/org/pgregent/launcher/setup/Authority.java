@@ -11,6 +11,7 @@ import java.security.PublicKey;
 import java.security.SecureRandom;
 import java.security.cert.X509Certificate;
 import java.security.spec.ECGenParameterSpec;
+import java.time.Instant;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
 import java.time.ZonedDateTime;
@@ -36,8 +37,9 @@ import org.bouncycastle.operator.OperatorCreationException;
 import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 import org.bouncycastle.util.IPAddress;
 import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.launcher.security.Renewal;
 
-/** The cluster's CA. Every node has its key, so that any node can renew its certificate or invite another. */
+/** The cluster's CA. Every database node has its key, so that any of them can renew its certificate or invite another. */
 record Authority(X509Certificate certificate, PrivateKey key) {
 
     private static final int CA_YEARS = 30;
@@ -51,8 +53,10 @@ record Authority(X509Certificate certificate, PrivateKey key) {
 
     static Authority create(String scope) throws GeneralSecurityException, IOException {
         KeyPair keys = newKeys();
-        X500Principal name = new X500Principal("O=pgregent CA, CN=" + scope);
-        // The CA's key also authenticates the inviter in the TLS handshake, which requires digitalSignature.
+        // The time tells the CAs of a rotation apart, for clients that keep only one certificate for each name.
+        X500Principal name =
+                new X500Principal(Renewal.ORGANIZATION + ", OU=" + Instant.now().getEpochSecond() + ", CN=" + scope);
+        // An inviter authenticates with such a key in the TLS handshake, which requires digitalSignature.
         X509v3CertificateBuilder draft = draft(name, keys.getPublic(), name, keys.getPublic(), CA_YEARS)
                 .addExtension(Extension.basicConstraints, true, new BasicConstraints(0))
                 .addExtension(

@@ -21,8 +21,7 @@ import java.security.NoSuchAlgorithmException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
+import java.util.Optional;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
@@ -31,17 +30,18 @@ import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.X509TrustManager;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.launcher.ctl.console.Terminal;
 
 /** The TLS connection between the inviter and a joining machine. A message is a record's name and its JSON text. */
 final class Channel implements AutoCloseable {
 
-    /** The joining machine's first message. It is sent only after the inviter has proved that it has the CA's key. */
+    /** The joining machine's first message. It is sent only after the inviter has proved that it has the pinned key. */
     record Hello(byte[] secret, Node node, byte[] publicKey) {}
 
     /** The conditions that the joining machine must check. */
     record Offer(int postgresVersion, List<HostPort> mustReach) {}
 
-    /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. */
+    /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
     record Install(ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {
         /** Omits the secrets. */
         @Override
@@ -52,6 +52,12 @@ final class Channel implements AutoCloseable {
 
     /** Tells the joining machine to keep its files and to start its agent. */
     record Start() {}
+
+    /** Requests a step of a rotation. */
+    record Perform(NodeRotation.Step step, String argument) {}
+
+    /** The reply to {@link Perform}. */
+    record Performed(String result) {}
 
     record Progress(String text) {}
 
@@ -64,7 +70,7 @@ final class Channel implements AutoCloseable {
     record Failure(String reason) {}
 
     private static final int CONNECT_MILLIS = 5_000;
-    private static final int HELLO_MILLIS = 10_000;
+    static final int HELLO_MILLIS = 10_000;
     private static final int REPLY_MILLIS = 600_000;
     private static final String[] PROTOCOLS = {"TLSv1.3"};
 
@@ -100,7 +106,7 @@ final class Channel implements AutoCloseable {
         } catch (IOException e) {
             server.close();
             throw new SetupException("cannot listen on " + address + " (" + e.getMessage()
-                    + "): stop the other 'regent init' or 'regent invite', or use --join-port");
+                    + "): stop the other 'regent init', 'invite' or 'rotate', or use --join-port");
         }
     }
 
@@ -120,14 +126,14 @@ final class Channel implements AutoCloseable {
             socket.close();
             if (e.getCause() instanceof CertificateException) {
                 throw new SetupException(
-                        token.inviter() + " does not have the CA that the token names, so no secret was"
+                        token.inviter() + " does not have the key that the token names, so no secret was"
                                 + " sent: use the newest token. If this is the newest, another machine intercepts the connection");
             }
             throw new SetupException(
                     token.isExpired()
-                            ? "the token expired at " + token.expiry() + ": run 'regent init' or 'regent invite' again"
+                            ? "the token expired at " + token.expiry() + ": repeat the command that printed it"
                             : "cannot connect to " + token.inviter() + " (" + e.getMessage()
-                                    + "): open that port in the firewall, and check that 'regent init' or 'regent invite' is"
+                                    + "): open that port in the firewall, and check that the command that printed the token is"
                                     + " still waiting there. It exits when all invited machines have joined");
         }
     }
@@ -135,6 +141,7 @@ final class Channel implements AutoCloseable {
     /** Trusts only the holder of one key. Other certificates of the chain prove nothing, so they are ignored. */
     private static final class PinnedKey implements X509TrustManager {
         private final byte[] pin;
+        private Optional<X509Certificate> presented = Optional.empty();
 
         PinnedKey(byte[] pin) {
             this.pin = pin;
@@ -142,6 +149,7 @@ final class Channel implements AutoCloseable {
 
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type) throws CertificateException {
+            presented = Optional.of(chain[0]);
             try {
                 if (!MessageDigest.isEqual(pin, Token.pinOf(chain[0]))) {
                     throw new CertificateException("the server's key is not the pinned one");
@@ -162,6 +170,22 @@ final class Channel implements AutoCloseable {
         }
     }
 
+    /** Returns the certificate that a TLS server presents, even if it has expired. The caller must verify it. */
+    static X509Certificate certificateAt(HostPort server) throws GeneralSecurityException, IOException {
+        PinnedKey nobody = new PinnedKey(new byte[0]);
+        SSLContext context = SSLContext.getInstance("TLS");
+        context.init(null, new TrustManager[] {nobody}, null);
+        try (SSLSocket socket = (SSLSocket) context.getSocketFactory().createSocket()) {
+            socket.setSoTimeout(HELLO_MILLIS);
+            socket.connect(server.resolve(), CONNECT_MILLIS);
+            socket.startHandshake();
+        } catch (IOException e) {
+            return nobody.presented.orElseThrow(
+                    () -> new SetupException("cannot connect to " + server + " (" + e.getMessage() + ")"));
+        }
+        throw new IllegalStateException("the handshake succeeded although no key is trusted");
+    }
+
     /** Checks that a TCP connection to each address is possible. */
     static void requireReachable(String from, List<HostPort> addresses) throws SetupException {
         for (HostPort address : addresses) {
@@ -174,13 +198,9 @@ final class Channel implements AutoCloseable {
         }
     }
 
-    /** Reads the first message, with a short timeout because the sender is not yet authenticated. */
+    /** Reads the first message. The caller must close the connection if that takes too long. */
     Hello receiveHello() throws IOException {
-        // A read timeout alone would let a sender keep its connection forever with one byte at a time.
-        CompletableFuture<Void> timeout = CompletableFuture.runAsync(
-                this::close, CompletableFuture.delayedExecutor(HELLO_MILLIS, TimeUnit.MILLISECONDS));
         Hello hello = receive(Hello.class);
-        timeout.cancel(false);
         socket.setSoTimeout(REPLY_MILLIS / 5);
         return hello;
     }
@@ -203,7 +223,7 @@ final class Channel implements AutoCloseable {
             String text = parse(message, Progress.class).text();
             if (!text.equals(progress)) {
                 progress = text;
-                System.out.println(text);
+                System.out.println(Terminal.harmless(text));
             }
             send(new Ready());
         }

@@ -16,6 +16,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.launcher.config.schema.Document;
+import org.pgregent.launcher.config.schema.Secrets;
 import org.pgregent.launcher.config.source.YamlDocument;
 import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.security.AsUser;
@@ -88,7 +89,8 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                                 "-v",
                                 "VERBOSITY=terse"),
                         // An operator or function that a user has created must not run as the superuser.
-                        ("SET search_path = pg_catalog;\n" + statements).getBytes(StandardCharsets.UTF_8));
+                        ("SET search_path = pg_catalog; SET ROLE NONE;\n" + statements)
+                                .getBytes(StandardCharsets.UTF_8));
         if (result.code() != 0) {
             throw new SetupException("could not query the PostgreSQL server " + this + " on port " + port + ": "
                     + result.output().strip() + ". Make 'sudo -u postgres psql' work, or use another --port");
@@ -152,13 +154,44 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
         Map<String, Object> local = new LinkedHashMap<>();
         String listen = sql("SHOW listen_addresses").replace(" ", "");
-        List<String> addresses = List.of(listen.split(","));
+        boolean covered = Stream.of(listen.split(",")).anyMatch(List.of("*", "0.0.0.0", node.address())::contains);
+        if (!covered) {
+            requireNoRemoteTrust();
+        }
         if (!listen.isEmpty()) {
-            boolean covered = addresses.stream().anyMatch(List.of("*", "0.0.0.0", node.address())::contains);
             local.put("listen", (covered ? "" : node.address() + ",") + existing.get("listen"));
         }
         Optional.ofNullable(existing.get("config_dir")).ifPresent(directory -> local.put("config_dir", directory));
         return new Settings(local, shared);
+    }
+
+    /** Such a rule is harmless only as long as the server does not listen on the network. */
+    private void requireNoRemoteTrust() throws IOException, InterruptedException {
+        String lines = sql("""
+                SELECT string_agg(line_number::text, ', ') FROM pg_hba_file_rules
+                WHERE auth_method = 'trust' AND type <> 'local' AND address <> 'localhost'
+                  AND (address LIKE '127.%' AND netmask LIKE '255.%' OR address = '::1' AND netmask LIKE '%:ffff') IS NOT TRUE""");
+        if (!lines.isEmpty()) {
+            throw new SetupException("the server " + this + " will listen on the network, and line " + lines
+                    + " of its pg_hba.conf would then admit other hosts without a password: change the method trust");
+        }
+    }
+
+    /** Rejects settings that look secret, because the dynamic configuration can be read without a password. */
+    static void requireNoSecrets(Map<String, Object> shared) throws SetupException {
+        Document document = Document.of(shared, "");
+        Map<String, Object> settings = section(document, "postgresql", "parameters");
+        document.at(List.of("postgresql", "pg_hba")).ifPresent(rules -> settings.put("pg_hba.conf", rules));
+        List<String> secret = settings.entrySet().stream()
+                .filter(setting -> !String.valueOf(setting.getValue()).matches("on|off|\\d{0,3}"))
+                .filter(setting ->
+                        !Secrets.shown(setting.getKey(), setting.getValue()).equals(String.valueOf(setting.getValue())))
+                .map(Map.Entry::getKey)
+                .toList();
+        if (!secret.isEmpty()) {
+            throw new SetupException(String.join(", ", secret) + " may contain a secret, and anyone who reaches port"
+                    + " 8008 could read it: move the secret to a file or to ALTER DATABASE, or add --publish-secrets");
+        }
     }
 
     /** Rejects files in the data directory that would take precedence over the generated settings. */
@@ -224,11 +257,8 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
     /** Creates the agent's roles. Existing ones are dropped, because their members would become superusers. */
     void createRoles(ClusterSettings cluster) throws IOException, InterruptedException {
-        // The first settings keep the passwords out of the server log, whatever logging is configured.
-        sql("""
-                SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
-                SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
-                SET pg_stat_statements.track_utility = off; SET password_encryption = 'scram-sha-256';
+        sql(ClusterSettings.User.WITHOUT_LOGGING
+                + """
                 SET client_min_messages = warning;
                 BEGIN;
                 DROP ROLE IF EXISTS %1$s, %3$s;
@@ -236,10 +266,10 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                 CREATE ROLE %3$s LOGIN REPLICATION PASSWORD '%4$s';
                 COMMIT;
                 """.formatted(
-                        cluster.superuser().name(),
-                        cluster.superuser().password(),
-                        cluster.replication().name(),
-                        cluster.replication().password()));
+                                cluster.superuser().name(),
+                                cluster.superuser().verifier(),
+                                cluster.replication().name(),
+                                cluster.replication().verifier()));
     }
 
     /** Stops the server and keeps Debian from starting it at boot. Its data directory is not changed. */

@@ -67,6 +67,12 @@ public final class InitCommand extends SetupCommand {
                     "Take over the running PostgreSQL server on --port, with its data and settings. It is restarted once.")
     private boolean adopt;
 
+    @Option(
+            names = "--publish-secrets",
+            description =
+                    "With --adopt: accept that settings which seem to contain secrets become readable on port 8008.")
+    private boolean publishSecrets;
+
     @Mixin
     private Machine.Options local = new Machine.Options();
 
@@ -118,6 +124,9 @@ public final class InitCommand extends SetupCommand {
         if (adopted.isPresent()) {
             DebianServer.Settings existing = adopted.get().settings(own, settings);
             shared = existing.shared();
+            if (!publishSecrets) {
+                DebianServer.requireNoSecrets(shared);
+            }
             layout = new NodeFiles.Layout(
                     configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
             machine.confirm(
@@ -196,6 +205,7 @@ public final class InitCommand extends SetupCommand {
                   * The roles %s and %s are created. Other roles and their passwords stay.
                   * Its parameters and pg_hba.conf apply to all nodes, and are then changed with 'regentctl edit-config'.
                     Anyone who reaches the REST API can read them, so move passwords in them to files first.
+                  * It also listens on this node's address, where the rules of its pg_hba.conf decide who may connect.
                   * It gets a TLS certificate from the cluster's new CA.
                   * Once a new standby has caught up, each commit waits for one.""".formatted(
                         server,
@@ -256,12 +266,11 @@ public final class InitCommand extends SetupCommand {
                 %s
 
                 Copy each node's files to %s on its machine, and run there as root:
-                  cd %4$s && chown root:postgres * && chmod 600 %s && chmod 640 *.yml *.crt node.key
+                  cd %4$s && chown root:postgres * && chmod 600 * && chmod 640 *.yml *.crt node.key
                   systemctl disable --now postgresql     # if Debian's own server uses port %s
                   systemctl enable --now pgregent
 
                 Deploy the files only once. To replace a machine later, use 'regent invite', because an outdated server list
-                can create a second cluster.""".formatted(
-                        servers.names(), directory, servers.tolerance(), configDir, NodeFiles.CA_KEY, local.port));
+                can create a second cluster.""".formatted(servers.names(), directory, servers.tolerance(), configDir, local.port));
     }
 }

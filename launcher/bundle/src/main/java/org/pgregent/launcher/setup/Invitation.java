@@ -2,6 +2,7 @@ package org.pgregent.launcher.setup;
 
 import java.io.IOException;
 import java.net.ServerSocket;
+import java.net.Socket;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.MessageDigest;
@@ -10,13 +11,16 @@ import java.security.spec.X509EncodedKeySpec;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.net.Handshakes;
 import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterConnector;
@@ -24,15 +28,15 @@ import org.pgregent.launcher.ctl.client.ClusterState;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.HttpMemberApi;
 import org.pgregent.launcher.ctl.client.ServerList;
+import org.pgregent.launcher.ctl.console.Terminal;
 import picocli.CommandLine.Option;
 
 /**
- * The inviter's side of the join protocol. Background threads only authenticate connections. All other work happens in
+ * The inviter's side of the join protocol, which a rotation uses too. Background threads only authenticate connections. All other work happens in
  * the caller's thread.
  */
 final class Invitation implements AutoCloseable {
 
-    private static final int UNAUTHENTICATED_MAX = 32;
     private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
     private static final Duration POLL = Duration.ofMillis(500);
 
@@ -67,11 +71,15 @@ final class Invitation implements AutoCloseable {
         }
     }
 
+    private interface GuestCheck {
+        void check(Guest guest) throws IOException;
+    }
+
     private final Authority ca;
     private final ClusterSettings settings;
     private final Token token;
     private final ServerSocket server;
-    private final Semaphore unauthenticated = new Semaphore(UNAUTHENTICATED_MAX);
+    private final Handshakes handshakes = new Handshakes(Duration.ofMillis(Channel.HELLO_MILLIS), Set::of);
     private final BlockingQueue<Guest> arrivals = new LinkedBlockingQueue<>();
     private final List<Guest> guests = new ArrayList<>();
     private String progress = "";
@@ -84,9 +92,15 @@ final class Invitation implements AutoCloseable {
         }
         this.ca = ca;
         this.settings = settings;
+        // This key exists only in this process, so no machine can pose as the inviter with the keys that it holds.
+        Authority own = Authority.create("invitation");
         this.token = Token.create(
-                new HostPort(address, options.port), ca.certificate(), Duration.ofMinutes(options.minutes));
-        this.server = Channel.listen(token.inviter(), ca);
+                new HostPort(address, options.port), own.certificate(), Duration.ofMinutes(options.minutes));
+        this.server = Channel.listen(token.inviter(), own);
+    }
+
+    Token token() {
+        return token;
     }
 
     private static void inBackground(Runnable work) {
@@ -98,9 +112,8 @@ final class Invitation implements AutoCloseable {
     private void accept() {
         try {
             while (true) {
-                unauthenticated.acquireUninterruptibly();
-                Channel channel = new Channel(server.accept());
-                inBackground(() -> authenticate(channel));
+                Socket socket = server.accept();
+                handshakes.start(socket, socket.getInetAddress(), () -> authenticate(new Channel(socket)));
             }
         } catch (IOException closed) {
             // The invitation is over.
@@ -121,28 +134,51 @@ final class Invitation implements AutoCloseable {
             }
         } catch (IOException e) {
             channel.fail("the request is invalid: install the same version of pgregent on all machines");
-        } finally {
-            unauthenticated.release();
         }
     }
 
     private String expired() {
-        return "the token expired at " + token.expiry() + ": run 'regent init' or 'regent invite' again";
+        return "the token expired at " + token.expiry() + ": repeat the command that printed it";
     }
 
     /**
-     * Prints the token and waits until {@code count} machines have passed all checks. A machine that fails a check or
+     * Prints the token and waits until {@code count} new machines have passed all checks. A machine that fails a check or
      * disconnects does not use the token up.
      */
     List<Node> gather(int count, List<HostPort> ownEndpoints, Admission admission)
             throws IOException, InterruptedException {
+        String machines = count == 1 ? "the other machine" : "each of the other " + count + " machines";
+        return gather(count, machines, "join", guest -> {
+            admission.check(guest.node());
+            List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
+            nodes().forEach(other -> mustReach.addAll(other.endpoints()));
+            guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
+            Channel.requireReachable(token.inviter().host(), guest.node().endpoints());
+        });
+    }
+
+    /** Prints the token and waits for the machines with these names, which already belong to the cluster. */
+    List<Node> gatherMembers(List<String> names) throws IOException, InterruptedException {
+        return gather(names.size(), String.join(" and ", names), "rotate", guest -> {
+            if (!names.contains(guest.node().name())) {
+                throw new SetupException(
+                        guest.node().name() + " is not among the machines that this rotation waits for: " + names);
+            }
+        });
+    }
+
+    private List<Node> gather(int count, String machines, String command, GuestCheck check)
+            throws IOException, InterruptedException {
         if (count > 0) {
             inBackground(this::accept);
-            System.out.println("On " + (count == 1 ? "the other machine" : "each of the other " + count + " machines")
-                    + ", run:\n\n    sudo regent join " + token.text() + "\n\nThe token is valid until "
-                    + token.expiry()
-                    + ". Any machine that joins with it receives the cluster's secrets.\nOther users of a machine can see a"
-                    + " command line; if it has any, run 'sudo regent join' and paste the token.");
+            System.out.println(
+                    """
+                    On %s, run:
+
+                        sudo regent %s %s
+
+                    The token is valid until %s. Any machine that joins with it receives the cluster's secrets.
+                    Other users of a machine can see a command line; if it has any, run 'sudo regent %2$s%s' and paste the token.""".formatted(machines, command, token.text(), token.expiry(), command.equals("join") ? "" : " -"));
         }
         while (guests.size() < count) {
             if (token.isExpired()) {
@@ -152,7 +188,7 @@ final class Invitation implements AutoCloseable {
             // This report also detects machines that have left, before the new one is compared with them.
             report("Waiting for the other machines: " + guests.size() + " of " + count + " have joined.");
             if (guest != null) {
-                admit(guest, ownEndpoints, admission);
+                admit(guest, check);
             }
         }
         return nodes();
@@ -162,15 +198,11 @@ final class Invitation implements AutoCloseable {
         return guests.stream().map(Guest::node).toList();
     }
 
-    private void admit(Guest guest, List<HostPort> ownEndpoints, Admission admission) {
+    private void admit(Guest guest, GuestCheck check) {
         Node node = guest.node();
         try {
-            admission.check(node);
             node.requireNewIn(Node.serversOf(nodes()));
-            List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
-            nodes().forEach(other -> mustReach.addAll(other.endpoints()));
-            guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
-            Channel.requireReachable(token.inviter().host(), node.endpoints());
+            check.check(guest);
             guests.add(guest);
             System.out.println(node.name() + " (" + node.address() + ") has joined from "
                     + guest.channel().peer() + (node.witness() ? " as a witness." : "."));
@@ -181,16 +213,16 @@ final class Invitation implements AutoCloseable {
     }
 
     /** Shows the text on all machines if it is new, and forgets the machines that have disconnected. */
-    private void report(String text) {
+    void report(String text) {
         if (!text.equals(progress)) {
             progress = text;
-            System.out.println(text);
+            System.out.println(Terminal.harmless(text));
         }
         for (Guest guest : List.copyOf(guests)) {
             try {
                 guest.channel().request(new Channel.Progress(text));
             } catch (IOException e) {
-                System.out.println("'regent join' on " + guest.node().name() + " has exited.");
+                System.out.println("The command on " + guest.node().name() + " has exited.");
                 guest.channel().close();
                 guests.remove(guest);
             }
@@ -220,6 +252,35 @@ final class Invitation implements AutoCloseable {
                 guest.channel().close();
             }
         }
+    }
+
+    /**
+     * Performs a step of a rotation on all machines at once, including this one, and returns the results by name. Unlike
+     * a report, it fails if one of the {@code expected} other machines has left.
+     */
+    Map<String, String> perform(Channel.Perform step, NodeRotation own, int expected)
+            throws IOException, InterruptedException {
+        if (guests.size() < expected) {
+            throw new SetupException("the command has exited on another machine");
+        }
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(step);
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + ": " + Channel.describe(e));
+            }
+        }
+        Map<String, String> results = new TreeMap<>(Map.of(own.node().name(), own.perform(step)));
+        for (Guest guest : guests) {
+            try {
+                results.put(
+                        guest.node().name(),
+                        guest.channel().receive(Channel.Performed.class).result());
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + ": " + Channel.describe(e));
+            }
+        }
+        return results;
     }
 
     /** Waits until the machines have started their agents. {@code outcome} tells the operator what a failure leaves. */
@@ -303,8 +364,7 @@ final class Invitation implements AutoCloseable {
                   On a node: sudo -u postgres psql
                              sudo regentctl list
 
-                The password of %s is in %s. Clients need a copy of %s.
-                'sudo regent renew' renews a node's certificate, which is valid for five years.""".formatted(
+                The password of %s is in %s. Clients need a copy of %s.""".formatted(
                         settings.scope(),
                         roles,
                         servers.tolerance(),
@@ -315,7 +375,7 @@ final class Invitation implements AutoCloseable {
                         SetupCommand.CONFIG_DIR.resolve(NodeFiles.CA_CERTIFICATE));
     }
 
-    private void finish(String summary) {
+    void finish(String summary) {
         System.out.println(summary);
         for (Guest guest : guests) {
             try {

@@ -103,22 +103,6 @@ public final class InviteCommand extends SetupCommand {
             throw new SetupException(
                     version + " is missing or invalid: run 'regent invite' on a node that has the database");
         }
-        return new ClusterSettings(
-                text(config, "scope"),
-                Integer.parseInt(major),
-                text(config, "zookeeper.embedded.secret"),
-                user(config, "restapi.authentication"),
-                user(config, "postgresql.authentication.superuser"),
-                user(config, "postgresql.authentication.replication"));
-    }
-
-    private ClusterSettings.User user(ClientConfig config, String section) throws SetupException {
-        return new ClusterSettings.User(text(config, section + ".username"), text(config, section + ".password"));
-    }
-
-    private String text(ClientConfig config, String key) throws SetupException {
-        return config.text(key)
-                .orElseThrow(() -> new SetupException(
-                        key + " is missing in " + configDir + ": set it, because the new node needs it"));
+        return ClusterSettings.read(config, Integer.parseInt(major));
     }
 }

@@ -1,13 +1,8 @@
 package org.pgregent.launcher.setup;
 
-import java.io.BufferedReader;
-import java.io.Console;
 import java.io.IOException;
-import java.io.InputStreamReader;
-import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
-import java.util.Objects;
 import java.util.Optional;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.ctl.client.CtlException;
@@ -80,14 +75,5 @@ public final class JoinCommand extends SetupCommand {
                 throw new SetupException(Channel.describe(e) + "\n" + outcome + ".");
             }
         }
-    }
-
-    private static String readToken() throws IOException {
-        Optional<Console> console = Optional.ofNullable(System.console());
-        if (console.isPresent()) {
-            return new String(Objects.requireNonNullElse(console.get().readPassword("Token: "), new char[0]));
-        }
-        return Objects.requireNonNullElse(
-                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");
     }
 }

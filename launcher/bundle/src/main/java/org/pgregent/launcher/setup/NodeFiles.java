@@ -9,6 +9,7 @@ import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
@@ -58,7 +59,7 @@ final class NodeFiles {
             entry("zookeeper.embedded.id", "this node's entry in " + ServerList.FILE),
             entry("zookeeper.embedded.secret", "the same on all nodes"),
             entry("zookeeper.embedded.tick_time", "a lost server is noticed after six ticks; the same on all nodes"),
-            entry("zookeeper.embedded.cert", "'regent renew' renews it without a restart"),
+            entry("zookeeper.embedded.cert", "pgregent-renew.timer renews it without a restart"),
             entry("restapi.authentication.password", "for requests that change the cluster; the same on all nodes"),
             entry("postgresql.listen", "a comma-separated list of addresses, and the port"),
             entry("postgresql.connect_address", "the address that other nodes and clients use"),
@@ -85,7 +86,7 @@ final class NodeFiles {
                 settings.neededBy(node),
                 servers.text(),
                 Authority.pem(ca.certificate()),
-                Authority.pem(ca.key()),
+                node.witness() ? "" : Authority.pem(ca.key()),
                 Authority.pem(ca.issue(node, key)));
     }
 
@@ -93,18 +94,26 @@ final class NodeFiles {
     static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
             throws CtlException {
         ServerList servers = ServerList.parse(install.servers());
-        Map<String, String> files = new LinkedHashMap<>();
-        files.put(CA_CERTIFICATE, install.caCertificate());
-        files.put(CA_KEY, install.caKey());
-        files.put(CERTIFICATE, install.certificate());
-        files.put(KEY, Authority.pem(key));
-        files.put(ServerList.FILE, servers.text());
+        Map<String, String> files = keysAndServers(key, install);
         files.put(
                 NODE,
                 """
                 # The settings of this node. After a change, run 'systemctl reload pgregent'. Settings of the whole cluster,
                 # such as PostgreSQL parameters and pg_hba, are in the DCS: change them with 'regentctl edit-config'.
                 """ + yaml(node(node, servers.find(node.name()).orElseThrow().id(), install.settings(), layout)));
+        return files;
+    }
+
+    /** Returns the files that nobody edits. */
+    static Map<String, String> keysAndServers(PrivateKey key, Channel.Install install) throws CtlException {
+        Map<String, String> files = new LinkedHashMap<>();
+        files.put(CA_CERTIFICATE, install.caCertificate());
+        if (!install.caKey().isEmpty()) {
+            files.put(CA_KEY, install.caKey());
+        }
+        files.put(CERTIFICATE, install.certificate());
+        files.put(KEY, Authority.pem(key));
+        files.put(ServerList.FILE, ServerList.parse(install.servers()).text());
         return files;
     }
 
@@ -217,6 +226,17 @@ final class NodeFiles {
                 PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
             Channels.newOutputStream(channel).write(content.getBytes(StandardCharsets.UTF_8));
         }
+    }
+
+    /** Replaces a file of the configuration directory atomically. */
+    static void replace(Path file, String content) throws IOException {
+        Path next = file.resolveSibling(file.getFileName() + ".new");
+        Files.deleteIfExists(next);
+        create(next, content);
+        if (!file.endsWith(CA_KEY)) {
+            shareWithPostgres(next);
+        }
+        Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
     }
 
     /** Lets the agent and PostgreSQL read a file, but not change it. */

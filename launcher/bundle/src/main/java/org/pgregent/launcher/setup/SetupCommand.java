@@ -2,14 +2,18 @@ package org.pgregent.launcher.setup;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
+import java.io.BufferedReader;
+import java.io.Console;
 import java.io.File;
 import java.io.IOException;
+import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.pgregent.launcher.config.ClientConfig;
@@ -18,6 +22,7 @@ import org.pgregent.launcher.ctl.client.ClusterConnector;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.HttpMemberApi;
 import org.pgregent.launcher.ctl.client.ServerList;
+import org.pgregent.launcher.ctl.console.Terminal;
 import org.pgregent.launcher.security.AsUser;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
@@ -50,7 +55,7 @@ abstract class SetupCommand implements Callable<Integer> {
             run();
             return 0;
         } catch (IOException | GeneralSecurityException | ConfigException | CtlException | IllegalArgumentException e) {
-            System.err.println("Error: " + describe(e));
+            System.err.println("Error: " + Terminal.harmless(describe(e)));
             return 1;
         }
     }
@@ -77,7 +82,30 @@ abstract class SetupCommand implements Callable<Integer> {
             throw new SetupException(configDir.resolve(ServerList.FILE) + " does not exist: run this command on a node"
                     + " that 'regent init' or 'regent join' has set up. For other clusters, see docs/quorum.md");
         }
+        return read(configDir);
+    }
+
+    static ClientConfig read(Path configDir) throws ConfigException {
         return ClientConfig.read(Optional.of(configDir), Map.of(), Optional.empty());
+    }
+
+    static String text(ClientConfig config, String key) throws SetupException {
+        return config.text(key)
+                .orElseThrow(() -> new SetupException(
+                        key + " is missing in this node's configuration: set it, because this command needs it"));
+    }
+
+    /** Reads a token from the terminal without echo, or from standard input. */
+    static String readToken() throws IOException {
+        Optional<Console> console = Optional.ofNullable(System.console());
+        return console.isPresent()
+                ? new String(Objects.requireNonNullElse(console.get().readPassword("Token: "), new char[0]))
+                : readLine();
+    }
+
+    static String readLine() throws IOException {
+        return Objects.requireNonNullElse(
+                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");
     }
 
     static ClusterConnector connector(ClientConfig config) {

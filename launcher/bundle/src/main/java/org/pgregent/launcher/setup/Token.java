@@ -18,9 +18,9 @@ import java.util.Base64;
 import org.pgregent.dcs.spi.HostPort;
 
 /**
- * The credential that lets a machine join. It contains no password and is useless once the invitation has closed.
+ * The credential that lets a machine join, or take part in a rotation. It contains no password and is useless once the invitation has closed.
  *
- * @param pin the SHA-256 hash of the CA's public key, with which the joining machine authenticates the inviter
+ * @param pin the SHA-256 hash of the invitation's public key, with which the joining machine authenticates the inviter
  * @param secret random bytes with which the inviter authenticates the joining machine
  */
 record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
@@ -29,11 +29,11 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
     private static final int PIN_BYTES = 32;
     private static final int SECRET_BYTES = 16;
 
-    static Token create(HostPort inviter, X509Certificate ca, Duration lifetime) throws GeneralSecurityException {
+    static Token create(HostPort inviter, X509Certificate key, Duration lifetime) throws GeneralSecurityException {
         byte[] secret = new byte[SECRET_BYTES];
         new SecureRandom().nextBytes(secret);
         return new Token(
-                inviter, pinOf(ca), secret, Instant.now().plus(lifetime).truncatedTo(ChronoUnit.SECONDS));
+                inviter, pinOf(key), secret, Instant.now().plus(lifetime).truncatedTo(ChronoUnit.SECONDS));
     }
 
     static byte[] pinOf(X509Certificate certificate) throws NoSuchAlgorithmException {
@@ -54,7 +54,7 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
     static Token parse(String text) throws SetupException {
         if (!text.startsWith(PREFIX)) {
             throw new SetupException("the token does not begin with " + PREFIX
-                    + ": copy it from the output of 'regent init' or 'regent invite' of the same pgregent version");
+                    + ": copy it from the output of 'regent init', 'invite' or 'rotate' of the same pgregent version");
         }
         try {
             DataInputStream in = new DataInputStream(

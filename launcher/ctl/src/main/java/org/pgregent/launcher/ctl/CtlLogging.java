@@ -23,13 +23,14 @@ final class CtlLogging {
                 .map(name -> environment.getOrDefault(name, ""))
                 .filter(text -> !text.isBlank())
                 .reduce((first, last) -> last);
+        LogManager.getLogManager().reset();
         if (level.isPresent()) {
+            System.setProperty("logback.configurationFile", "org/pgregent/launcher/ctl/logback.xml");
             System.setProperty(
                     "REGENT_LOG_LEVEL", level.get().toUpperCase(Locale.ROOT).replace("WARNING", "WARN"));
             return;
         }
         System.setProperty("slf4j.provider", "org.slf4j.helpers.NOP_FallbackServiceProvider");
         System.setProperty("slf4j.internal.verbosity", "ERROR");
-        LogManager.getLogManager().reset();
     }
 }

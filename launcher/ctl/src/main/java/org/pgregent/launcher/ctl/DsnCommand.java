@@ -38,7 +38,9 @@ final class DsnCommand extends CtlCommand {
     int run() throws CtlException {
         Member found = MemberLookup.find(cluster(cluster).state(), role, member)
                 .orElseThrow(() -> new CtlException("Can not find a suitable member"));
-        terminal().println("host=" + found.host().orElse("") + " port=" + found.port());
+        String host =
+                found.host().orElseThrow(() -> new CtlException(found.name() + " has not published a valid address"));
+        terminal().println("host=" + host + " port=" + found.port());
         return 0;
     }
 }

@@ -1,5 +1,7 @@
 package org.pgregent.launcher.ctl;
 
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -76,10 +78,11 @@ final class QueryRunner {
         properties.setProperty("connectTimeout", CONNECT_SECONDS);
         properties.setProperty("loginTimeout", CONNECT_SECONDS);
         properties.setProperty("ApplicationName", "Patroni ctl");
-        String host = member.host().orElse("localhost");
+        String host = member.host()
+                .orElseThrow(() -> new SQLException(member.name() + " has not published a valid address", "08001"));
         return DriverManager.getConnection(
                 "jdbc:postgresql://" + (host.indexOf(':') >= 0 ? "[" + host + "]" : host) + ":" + member.port() + "/"
-                        + database,
+                        + URLEncoder.encode(database, StandardCharsets.UTF_8),
                 properties);
     }
 

@@ -73,7 +73,10 @@ final class RemoveNodeCommand extends CtlCommand {
                     .printError(
                             "Warning: its replication slot stays until member_slots_ttl has passed: " + e.getMessage());
         }
-        terminal().println(name + " is removed. Its machine still has its data and the cluster's secrets: erase it.");
+        terminal()
+                .println(
+                        name
+                                + " is removed. Its machine still has its data and the cluster's secrets: erase it, or run 'sudo regent rotate'.");
         terminal().println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
         return 0;
     }

@@ -36,6 +36,16 @@ public final class ConfigSource {
             throw new ConfigException("cannot check whether the configuration " + source.get()
                     + " exists: give this user execute permission on its parent directories");
         }
+        return read(source, present, environment);
+    }
+
+    /** Like {@link #read} for a file that the caller has found to be missing. It is not read even if it exists now. */
+    public static Document readWithout(Path missing, Map<String, String> environment) throws ConfigException {
+        return read(Optional.of(missing), Optional.empty(), environment);
+    }
+
+    private static Document read(Optional<Path> source, Optional<Path> present, Map<String, String> environment)
+            throws ConfigException {
         String whole = environment.getOrDefault(EnvironmentVariables.CONFIGURATION, "");
         Document document = Document.EMPTY;
         if (present.isPresent()) {

@@ -11,14 +11,14 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 
 /** Reads a response body up to a size limit, because the responding server may not be a cluster member. */
-final class BoundedBodySubscriber implements BodySubscriber<String> {
+public final class BoundedBodySubscriber implements BodySubscriber<String> {
 
     private final int maxBytes;
     private final ByteArrayOutputStream received = new ByteArrayOutputStream();
     private final CompletableFuture<String> text = new CompletableFuture<>();
     private Flow.Subscription subscription;
 
-    BoundedBodySubscriber(int maxBytes) {
+    public BoundedBodySubscriber(int maxBytes) {
         this.maxBytes = maxBytes;
     }
 

@@ -112,11 +112,16 @@ public final class HttpFailsafe implements Failsafe {
 
     /** Sends the request to one member and retries once. A failure yields an empty result, not an exception. */
     private CompletableFuture<Optional<Answer>> sendTo(String name, String apiUrl, String body, Duration timeout) {
-        String url = apiUrl.replaceFirst("(/patroni)?/?$", "/failsafe");
+        Optional<String> base = RestRequests.baseOf(apiUrl);
+        if (base.isEmpty()) {
+            LOG.warn("Failsafe mode: {} counts as unreachable, because its API URL {} is invalid", name, apiUrl);
+            return CompletableFuture.completedFuture(Optional.empty());
+        }
+        String url = base.get() + "/failsafe";
         return peers.post(url, body, credentials, timeout)
                 .exceptionallyCompose(first -> peers.post(url, body, credentials, timeout))
                 .thenApply(response -> {
-                    LOG.info("Got response from {} {}: {}", name, apiUrl, response.body());
+                    LOG.info("Got response from {} {}: {}", name, apiUrl, HttpPeers.loggable(response.body()));
                     return isFrom(name, response) ? acceptance(response) : Optional.<Answer>empty();
                 })
                 .exceptionally(failure -> {

@@ -38,7 +38,8 @@ import org.slf4j.LoggerFactory;
 public final class HttpPeers implements Peers {
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpPeers.class);
-    private static final int BODY_MAX = 1 << 20;
+    private static final int BODY_MAX = 1 << 17;
+    private static final int LOGGED_MAX = 2000;
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
 
     private record TlsClient(TlsFiles tlsFiles, HttpClient client) {}
@@ -181,6 +182,10 @@ public final class HttpPeers implements Peers {
     /** Sends a JSON POST request. The future completes or fails within the timeout. */
     CompletableFuture<HttpResponse<String>> post(
             String url, String json, Optional<String> credentials, Duration timeout) {
+        if (tlsClient.tlsFiles().verify() && !url.startsWith("https://")) {
+            return CompletableFuture.failedFuture(
+                    new IOException("restapi.verify_members is on, so no password is sent without TLS"));
+        }
         return request(url, timeout)
                 .thenCompose(get -> {
                     HttpRequest.Builder post = HttpRequest.newBuilder(get, (name, value) -> true)
@@ -208,9 +213,14 @@ public final class HttpPeers implements Peers {
         return failure.getCause() == null ? failure.toString() : reason(failure.getCause());
     }
 
+    /** Keeps a response from forging log lines or filling the log. */
+    static String loggable(String body) {
+        return body.substring(0, Math.min(body.length(), LOGGED_MAX)).replace('\n', ' ');
+    }
+
     private static PeerAnswer logAndParse(Peer peer, HttpResponse<String> response) {
         String body = response.body();
-        LOG.info("Got response from {} {}: {}", peer.name(), peer.apiUrl(), body);
+        LOG.info("Got response from {} {}: {}", peer.name(), peer.apiUrl(), loggable(body));
         return parse(peer, body);
     }
 

@@ -4,6 +4,9 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.URI;
 import java.net.http.HttpRequest;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.pgregent.core.model.HostAndPort;
 
 /**
@@ -11,6 +14,8 @@ import org.pgregent.core.model.HostAndPort;
  * name is replaced by its IP address, against which TLS then verifies the certificate.
  */
 public final class RestRequests {
+
+    private static final Pattern API_URL = Pattern.compile("(https?://[\\w.:%\\[\\]-]+)(/patroni)?/?");
 
     private RestRequests() {}
 
@@ -22,6 +27,15 @@ public final class RestRequests {
         // Java aborts the handshake if the name that a client indicates has an underscore. There is only one
         // certificate anyway.
         System.getProperties().putIfAbsent("jdk.tls.server.disableExtensions", "server_name");
+    }
+
+    /**
+     * Returns the scheme and the address of a member's {@code api_url}, or empty if it has anything else but /patroni. With
+     * a path of its own choice, a member could turn a harmless request with our password into another one.
+     */
+    public static Optional<String> baseOf(String apiUrl) {
+        Matcher parts = API_URL.matcher(apiUrl);
+        return parts.matches() ? Optional.of(parts.group(1)) : Optional.empty();
     }
 
     /** Returns whether {@link #to} needs a DNS lookup for this URL and may therefore block. */

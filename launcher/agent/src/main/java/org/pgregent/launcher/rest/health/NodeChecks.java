@@ -22,6 +22,7 @@ import java.util.TreeSet;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
@@ -31,6 +32,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.launcher.rest.health.Finding.Check;
 import org.pgregent.launcher.rest.health.NodeReport.Fact;
+import org.pgregent.launcher.security.Renewal;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DiskSpace;
 
@@ -76,6 +78,7 @@ public final class NodeChecks {
         List<Finding> findings = new ArrayList<>();
         List<Dcs.Server> servers = dcs.servers(TIMEOUT);
         findings.addAll(dcsServers(servers));
+        cycle.ifPresent(last -> findings.addAll(witnesses(servers, last.cluster(), now)));
         disk(findings);
         Set<Path> certificates =
                 new TreeSet<>(certificateFiles(configuration.get()).toList());
@@ -146,6 +149,31 @@ public final class NodeChecks {
                                         spare == 0 ? ", and the DCS would not survive another failure" : ""),
                         "Start it, or the agent that contains it, and check the network"))
                 .toList();
+    }
+
+    /** A witness has no REST API, so the others check the certificate that its DCS server presents. */
+    private List<Finding> witnesses(List<Dcs.Server> servers, ClusterView cluster, Instant now) {
+        return servers.stream()
+                .filter(server -> !server.embedded())
+                .flatMap(server -> server.certificate().stream())
+                .filter(certificate -> Renewal.hasFailed(certificate, now))
+                .flatMap(certificate -> Stream.of(
+                                certificate.getSubjectX500Principal().getName().replaceFirst("^CN=", ""))
+                        .filter(node -> cluster.members().stream()
+                                .noneMatch(member -> member.name().value().equals(node)))
+                        .map(node -> notRenewed("of " + node, certificate, now, "on a database node, and then there")))
+                .toList();
+    }
+
+    private static Finding notRenewed(String which, X509Certificate certificate, Instant now, String where) {
+        Instant expiry = certificate.getNotAfter().toInstant();
+        return new Finding(
+                Check.CERTIFICATE,
+                Duration.between(now, expiry).toDays() < CERTIFICATE_CRITICAL_DAYS,
+                "The certificate %s was not renewed automatically, and %s at %s"
+                        .formatted(which, expiry.isBefore(now) ? "expired" : "expires", expiry),
+                "Run 'regent renew' %s. 'systemctl status pgregent-renew.timer pgregent-renew' shows the cause"
+                        .formatted(where));
     }
 
     private void disk(List<Finding> findings) {
@@ -287,6 +315,9 @@ public final class NodeChecks {
     static Optional<Finding> certificate(NodeName name, Path file, Instant now) {
         try {
             List<X509Certificate> all = PemFile.read(file).certificates();
+            if (Renewal.hasFailed(all.get(0), now)) {
+                return Optional.of(notRenewed(file + " on " + name, all.get(0), now, "there"));
+            }
             Instant expiry = all.stream()
                     .limit(all.get(0).getBasicConstraints() < 0 ? 1 : all.size())
                     .map(certificate -> certificate.getNotAfter().toInstant())
@@ -302,7 +333,7 @@ public final class NodeChecks {
                                     "The certificate %s on %s %s at %s"
                                             .formatted(
                                                     file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                                    "Run 'regent renew' there, or if the certificate is your own, replace it and run 'regentctl reload'"));
+                                    "Replace it and run 'regentctl reload', or if it is the CA of 'regent init', run 'regent rotate'"));
         } catch (IOException e) {
             return Optional.of(warning(
                     Check.CERTIFICATE,

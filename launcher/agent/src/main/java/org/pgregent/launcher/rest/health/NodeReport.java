@@ -17,6 +17,8 @@ import java.util.stream.Stream;
  */
 record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> facts, List<String> lagging) {
 
+    private static final int FINDINGS_MAX = 100;
+
     enum Fact {
         /** PostgreSQL is not running, no guard could stop it, or the agent does not answer. */
         CANNOT_LEAD,
@@ -49,6 +51,7 @@ record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> f
                 ? Optional.of(new NodeReport(
                         problems.stream()
                                 .filter(Map.class::isInstance)
+                                .limit(FINDINGS_MAX)
                                 .map(problem -> Finding.fromJson((Map<?, ?>) problem))
                                 .toList(),
                         Optional.ofNullable(json.get("postgres")).map(Object::toString),

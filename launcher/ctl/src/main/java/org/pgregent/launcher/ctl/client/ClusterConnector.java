@@ -1,5 +1,6 @@
 package org.pgregent.launcher.ctl.client;
 
+import java.io.IOException;
 import java.util.Optional;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -24,8 +25,20 @@ public final class ClusterConnector implements AutoCloseable {
     public ClusterConnector(ClientConfig config, Optional<String> apiUrl, MemberApi api, DcsOpener dcsOpener) {
         this.config = config;
         this.apiUrl = apiUrl.map(url -> url.replaceFirst("/(patroni/?)?$", ""));
-        this.api = api;
+        boolean tlsOnly =
+                apiUrl.map(url -> url.startsWith("https:")).orElseGet(() -> config.flag("restapi.verify_members"));
+        this.api = tlsOnly ? withTlsOnly(api) : api;
         this.dcsOpener = dcsOpener;
+    }
+
+    /** A member that publishes an http URL must not receive the password in clear text. */
+    private static MemberApi withTlsOnly(MemberApi api) {
+        return (method, url, body, timeout) -> {
+            if (!url.startsWith("https://")) {
+                throw new IOException(url + " does not use TLS, which restapi.verify_members or --api-url requires");
+            }
+            return api.send(method, url, body, timeout);
+        };
     }
 
     public MemberApi api() {

@@ -1,5 +1,6 @@
 package org.pgregent.launcher.ctl.client;
 
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.HttpURLConnection;
@@ -9,24 +10,30 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpRequest.BodyPublisher;
 import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
-import java.net.http.HttpResponse.BodyHandlers;
+import java.net.http.HttpTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import javax.net.ssl.SSLContext;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.launcher.config.ClientConfig;
+import org.pgregent.launcher.rest.client.BoundedBodySubscriber;
 import org.pgregent.launcher.rest.client.RestRequests;
 
 /** Calls the members over HTTP, with the credentials and the certificate from the {@code ctl} configuration section. */
 public final class HttpMemberApi implements MemberApi {
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
+    private static final int BODY_MAX = 4 << 20;
 
     private final ClientConfig config;
     private final boolean insecure;
@@ -59,13 +66,22 @@ public final class HttpMemberApi implements MemberApi {
             request.header("Content-Type", "application/json");
         }
         authorization(method, url).ifPresent(credentials -> request.header("Authorization", credentials));
+        CompletableFuture<HttpResponse<String>> sent = client(url.startsWith("https:"))
+                .sendAsync(request.build(), head -> new BoundedBodySubscriber(BODY_MAX));
         try {
+            // The request's own timeout does not cover the body.
             HttpResponse<String> response =
-                    client(url.startsWith("https:")).send(request.build(), BodyHandlers.ofString());
+                    sent.get(timeout.plus(CONNECT_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS);
             return new Answer(response.statusCode(), response.body());
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());
+        } catch (TimeoutException e) {
+            throw new HttpTimeoutException("the response is not complete after " + timeout.toSeconds() + " s");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new CtlException.Aborted();
+        } finally {
+            sent.cancel(true);
         }
     }
 
@@ -80,8 +96,21 @@ public final class HttpMemberApi implements MemberApi {
                 .ifPresent(credentials -> connection.setRequestProperty("Authorization", credentials));
         int status = connection.getResponseCode();
         try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
-            return new Answer(status, body == null ? "" : new String(body.readAllBytes(), StandardCharsets.UTF_8));
+            return new Answer(status, body == null ? "" : read(body, timeout));
         }
+    }
+
+    private static String read(InputStream body, Duration timeout) throws IOException {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        ByteArrayOutputStream text = new ByteArrayOutputStream();
+        byte[] part = new byte[8192];
+        for (int length = body.read(part); length >= 0; length = body.read(part)) {
+            text.write(part, 0, length);
+            if (text.size() > BODY_MAX || System.nanoTime() - deadline > 0) {
+                throw new IOException("the response is too large or too slow");
+            }
+        }
+        return text.toString(StandardCharsets.UTF_8);
     }
 
     /**

@@ -3,6 +3,8 @@ package org.pgregent.launcher.ctl.client;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.HostAndPort;
+import org.pgregent.launcher.rest.client.RestRequests;
 
 /** A cluster member, with its fields from the REST endpoint {@code /cluster}. */
 public record Member(Map<String, Object> fields) {
@@ -19,8 +21,9 @@ public record Member(Map<String, Object> fields) {
         return role().equals("leader") || role().equals("standby_leader");
     }
 
+    /** Returns empty unless the field is a host name or an IP address, because callers put it into a connection string. */
     public Optional<String> host() {
-        return text("host");
+        return text("host").filter(HostAndPort::isHost);
     }
 
     public long port() {
@@ -37,7 +40,7 @@ public record Member(Map<String, Object> fields) {
 
     /** Returns the base URL of the member's REST API. */
     public Optional<String> api() {
-        return text("api_url").map(url -> url.replaceFirst("/patroni/?$", ""));
+        return text("api_url").flatMap(RestRequests::baseOf);
     }
 
     public Map<String, Object> tags() {

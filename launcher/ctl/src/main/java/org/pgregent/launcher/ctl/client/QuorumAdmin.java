@@ -28,6 +28,7 @@ public final class QuorumAdmin {
 
     private static final String PREFIX = "/pgregent-servers";
     private static final String KEY = PREFIX + "/list";
+    private static final String CERTIFICATES = PREFIX + "/certificates/";
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final int ATTEMPTS = 3;
 
@@ -49,24 +50,62 @@ public final class QuorumAdmin {
         }
     }
 
+    /** Returns the list in this node's file. */
+    public ServerList local() throws CtlException {
+        try {
+            return ServerList.parse(Files.readString(file));
+        } catch (IOException e) {
+            throw new CtlException("could not read " + file + ": " + e);
+        }
+    }
+
+    /** Returns the list in the DCS, or this node's if that is newer. It changes nothing. */
+    public ServerList newest() throws CtlException {
+        Optional<DcsSnapshot.Entry> entry = read(KEY);
+        ServerList own = local();
+        if (entry.isEmpty()) {
+            return own;
+        }
+        seen = Expect.at(entry.get().version());
+        ServerList stored = ServerList.parse(entry.get().text());
+        return stored.version() > own.version() ? stored : own;
+    }
+
     /** Brings this node's file and the quorum up to the newest list, and returns that list. */
     public ServerList refresh() throws CtlException {
+        ServerList newest = newest();
         try {
-            ServerList newest = ServerList.parse(Files.readString(file));
-            Optional<DcsSnapshot.Entry> entry =
-                    connector.dcs().readAll(PREFIX, TIMEOUT).get(KEY);
-            if (entry.isPresent()) {
-                seen = Expect.at(entry.get().version());
-                ServerList stored = ServerList.parse(entry.get().text());
-                if (stored.version() > newest.version()) {
-                    newest = stored;
-                    write(newest);
-                }
+            if (!newest.equals(local())) {
+                write(newest);
             }
-            apply();
-            return newest;
-        } catch (IOException | DcsException e) {
+        } catch (IOException e) {
             throw failure(e);
+        }
+        apply();
+        return newest;
+    }
+
+    /** Stores a certificate that a database node has renewed for a witness. */
+    public void offerCertificate(String witness, String pem) throws CtlException {
+        try {
+            byte[] text = pem.getBytes(StandardCharsets.UTF_8);
+            connector.dcs().put(CERTIFICATES + witness, text, Expect.anything(), Optional.empty(), TIMEOUT);
+        } catch (DcsException e) {
+            throw new CtlException("could not write to the DCS: " + e.getMessage());
+        }
+    }
+
+    /** Returns what {@link #offerCertificate} has stored. The caller must verify it. */
+    public Optional<String> offeredCertificate(String witness) throws CtlException {
+        return read(CERTIFICATES + witness).map(DcsSnapshot.Entry::text);
+    }
+
+    private Optional<DcsSnapshot.Entry> read(String key) throws CtlException {
+        try {
+            return connector.dcs().readAll(PREFIX, TIMEOUT).get(key);
+        } catch (DcsException e) {
+            throw new CtlException(
+                    "could not read from the DCS: " + e.getMessage() + ". A majority of the nodes must be running");
         }
     }
 

@@ -18,6 +18,7 @@ import java.time.format.DateTimeFormatter;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.run.Signals;
@@ -27,6 +28,8 @@ public final class Terminal {
 
     private static final DateTimeFormatter SECONDS = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss", Locale.ROOT);
     private static final DateTimeFormatter FINE = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss.SSSSS", Locale.ROOT);
+
+    private static final Pattern CONTROL = Pattern.compile("(?!\\e\\[(0|3[123])m|\\r\\n)[\\p{Cc}&&[^\\n\\t]]");
 
     private final BufferedReader in;
     private final PrintStream out;
@@ -101,13 +104,18 @@ public final class Terminal {
     }
 
     public void println(String line) {
-        out.print(line + "\n");
+        out.print(harmless(line) + "\n");
         out.flush();
     }
 
     public void printError(String line) {
-        err.print(line + "\n");
+        err.print(harmless(line) + "\n");
         err.flush();
+    }
+
+    /** Replaces control characters, with which a member's name or answer could operate the terminal. Colors stay. */
+    public static String harmless(String text) {
+        return CONTROL.matcher(text).replaceAll("?");
     }
 
     public String now() {
@@ -123,7 +131,8 @@ public final class Terminal {
     public String prompt(String question, Optional<String> defaultValue) throws CtlException {
         installCtrlCHandler();
         while (true) {
-            out.print(question + defaultValue.map(text -> " [" + text + "]").orElse("") + ": ");
+            out.print(harmless(
+                    question + defaultValue.map(text -> " [" + text + "]").orElse("") + ": "));
             out.flush();
             String answer = line();
             if (!answer.isEmpty()) {
@@ -138,7 +147,7 @@ public final class Terminal {
     public boolean confirm(String question) throws CtlException {
         installCtrlCHandler();
         while (true) {
-            out.print(question + " [y/N]: ");
+            out.print(harmless(question) + " [y/N]: ");
             out.flush();
             switch (line().strip().toLowerCase(Locale.ROOT)) {
                 case "y", "yes" -> {

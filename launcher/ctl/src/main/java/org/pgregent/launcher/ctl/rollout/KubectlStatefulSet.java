@@ -81,6 +81,10 @@ public final class KubectlStatefulSet implements Nodes {
         Set<String> streaming = new HashSet<>();
         for (JsonNode row : json(ctl(pod, "list", "-f", "json"))) {
             String state = row.path("State").asText();
+            if (!row.path("Member").asText().matches("[a-z0-9][a-z0-9.-]*")) {
+                // The name becomes an argument of kubectl, so it must be that of a pod.
+                continue;
+            }
             if (row.path("Role").asText().equals("Leader") && state.equals("running")) {
                 leader = Optional.of(row.path("Member").asText());
             } else if (state.equals("streaming")) {

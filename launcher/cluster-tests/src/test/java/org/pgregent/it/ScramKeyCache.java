@@ -1,4 +1,4 @@
-package org.pgregent.launcher.process;
+package org.pgregent.it;
 
 import java.security.InvalidKeyException;
 import java.security.NoSuchAlgorithmException;
@@ -17,11 +17,10 @@ import javax.crypto.spec.PBEKeySpec;
 import javax.crypto.spec.SecretKeySpec;
 
 /**
- * Caches the keys that SCRAM derives from passwords, as RFC 5802 allows. Deriving one takes 20 ms of CPU time, and a
- * failover in synchronous mode needs a dozen logins. pgjdbc cannot be given a derived key, so this is a security
- * provider. It affects the whole JVM and is therefore not installed in an embedding application.
+ * Caches the keys that SCRAM derives from passwords, because deriving one takes 20 ms of CPU time and the tests log in
+ * very often. It is a security provider for the whole JVM and keeps passwords, so the product does not use it.
  */
-public final class ScramKeyCache extends SecretKeyFactorySpi {
+final class ScramKeyCache extends SecretKeyFactorySpi {
 
     private static final String ALGORITHM = "PBKDF2WithHmacSHA256";
     private static final int KEYS_MAX = 32;

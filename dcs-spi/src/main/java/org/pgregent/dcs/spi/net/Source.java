@@ -1,0 +1,13 @@
+package org.pgregent.dcs.spi.net;
+
+import java.net.InetAddress;
+import java.nio.ByteBuffer;
+
+/** The origin of connections: an IPv4 address, or an IPv6 /64 network, because one host may use all of its addresses. */
+record Source(int length, long prefix) {
+
+    static Source of(InetAddress address) {
+        ByteBuffer bytes = ByteBuffer.wrap(address.getAddress());
+        return new Source(bytes.capacity(), bytes.capacity() == Integer.BYTES ? bytes.getInt() : bytes.getLong());
+    }
+}

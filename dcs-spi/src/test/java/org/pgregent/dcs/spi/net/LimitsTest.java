@@ -1,0 +1,52 @@
+package org.pgregent.dcs.spi.net;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.net.InetAddress;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+class LimitsTest {
+
+    private final List<String> closed = new ArrayList<>();
+
+    private ConnectionLimit<String> limit(int max, String member) throws Exception {
+        Set<InetAddress> members = Set.of(InetAddress.getByName(member));
+        return new ConnectionLimit<>(max, () -> members, closed::add);
+    }
+
+    @Test
+    void aFloodDisplacesOnlyItsOwnOldestConnections() throws Exception {
+        ConnectionLimit<String> limit = limit(4, "10.0.0.1");
+        limit.add("balancer", InetAddress.getByName("10.0.0.9"));
+        for (int i = 0; i < 6; i++) {
+            limit.add("flood" + i, InetAddress.getByName("fd00::" + i));
+        }
+        assertThat(closed).containsExactly("flood0", "flood1", "flood2");
+    }
+
+    @Test
+    void aFloodFromManyAddressesSparesTheMembersAndTheNewestConnection() throws Exception {
+        ConnectionLimit<String> limit = limit(3, "10.0.0.1");
+        for (int i = 0; i < 2; i++) {
+            limit.add("member" + i, InetAddress.getByName("10.0.0.1"));
+        }
+        for (int i = 0; i < 3; i++) {
+            limit.add("flood" + i, InetAddress.getByName("10.0.1." + i));
+        }
+        assertThat(closed).containsExactly("flood0", "flood1");
+    }
+
+    @Test
+    void oneSourceCannotUseUpTheRateOfAll() throws Exception {
+        RateLimit rate = new RateLimit(2, 3, Duration.ofDays(1));
+        List<Boolean> granted = new ArrayList<>();
+        for (int host : new int[] {1, 1, 1, 2, 3}) {
+            granted.add(rate.tryAcquire(InetAddress.getByName("10.0.0." + host)));
+        }
+        assertThat(granted).containsExactly(true, true, false, true, false);
+    }
+}

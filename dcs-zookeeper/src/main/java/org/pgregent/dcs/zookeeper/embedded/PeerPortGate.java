@@ -1,0 +1,233 @@
+package org.pgregent.dcs.zookeeper.embedded;
+
+import java.io.ByteArrayInputStream;
+import java.io.DataInputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.io.OutputStream;
+import java.io.SequenceInputStream;
+import java.io.UncheckedIOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.SocketAddress;
+import java.net.SocketException;
+import java.nio.ByteBuffer;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Queue;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import javax.security.sasl.SaslException;
+import org.apache.zookeeper.server.quorum.auth.QuorumAuthServer;
+import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
+import org.pgregent.dcs.spi.net.Handshakes;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Authenticates the connections to the election port and to the leader's port before ZooKeeper reads them. ZooKeeper
+ * itself authenticates followers one at a time, and voters on the few threads that also open its own connections, so
+ * silent strangers could keep a server out of the quorum. It also resolves host names that a stranger has sent.
+ */
+final class PeerPortGate {
+
+    private static final Logger LOG = LoggerFactory.getLogger(PeerPortGate.class);
+
+    /** An address list and a SASL token have a few hundred bytes. ZooKeeper would allocate up to 2 MB for a token. */
+    private static final int PACKET_MAX = 2048;
+
+    /** The greeting has a long version, a long server ID and a length; a SASL packet a long, a status and a length. */
+    private static final int GREETING_HEADER = 20;
+
+    private static final int SASL_HEADER = 16;
+
+    private final QuorumAuthServer sasl;
+    private final Duration deadline;
+    private final Handshakes voters;
+    private final Handshakes followers;
+
+    PeerPortGate(Duration deadline, Supplier<Set<InetAddress>> members) throws SaslException {
+        this.sasl = new SaslQuorumAuthServer(true, QuorumJaasConfiguration.SERVER, Set.of());
+        this.deadline = deadline;
+        this.voters = new Handshakes(deadline, members);
+        this.followers = new Handshakes(deadline, members);
+    }
+
+    /** Passes a connection to the election port on, once it has authenticated. */
+    void admitVoter(Socket socket, Consumer<Socket> next) {
+        voters.start(ZooKeeperInternals.transport(socket), socket.getInetAddress(), () -> {
+            byte[] greeting = readPacket(socket.getInputStream(), GREETING_HEADER);
+            authenticate(socket);
+            next.accept(new Greeted(socket, greeting));
+        });
+    }
+
+    /** Returns a socket that accepts only the authenticated connections of the leader's {@code listener}. */
+    ServerSocket admitFollowers(ServerSocket listener) {
+        try {
+            FollowerListener gated = new FollowerListener(listener);
+            Thread thread = new Thread(gated::acceptAll, "zookeeper-follower-gate");
+            thread.setDaemon(true);
+            thread.start();
+            return gated;
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    private void authenticate(Socket socket) throws IOException {
+        sasl.authenticate(socket, new DataInputStream(new SaslPackets(socket.getInputStream())));
+    }
+
+    /** Reads a header that ends with a length, and that many bytes. A negative length stands for no content. */
+    private static byte[] readPacket(InputStream stream, int headerSize) throws IOException {
+        DataInputStream in = new DataInputStream(stream);
+        byte[] header = new byte[headerSize];
+        in.readFully(header);
+        int length = Math.max(0, ByteBuffer.wrap(header).getInt(headerSize - Integer.BYTES));
+        if (length > PACKET_MAX) {
+            throw new IOException("a packet of " + length + " bytes is too large for a handshake");
+        }
+        byte[] packet = ByteBuffer.allocate(headerSize + length).put(header).array();
+        in.readFully(packet, headerSize, length);
+        return packet;
+    }
+
+    /** Reads one packet at a time, so that what follows the handshake stays in the socket. */
+    private static final class SaslPackets extends InputStream {
+        private final InputStream in;
+        private ByteArrayInputStream packet;
+
+        SaslPackets(InputStream in) throws IOException {
+            this.in = in;
+            this.packet = new ByteArrayInputStream(readPacket(in, SASL_HEADER));
+        }
+
+        @Override
+        public int read() throws IOException {
+            if (packet.available() == 0) {
+                packet = new ByteArrayInputStream(readPacket(in, SASL_HEADER));
+            }
+            return packet.read();
+        }
+
+        /** ZooKeeper looks ahead only within the first header. */
+        @Override
+        public synchronized void mark(int limit) {
+            packet.mark(limit);
+        }
+
+        @Override
+        public synchronized void reset() {
+            packet.reset();
+        }
+    }
+
+    /** A socket whose greeting can be read again. It has the methods that ZooKeeper's election uses. */
+    private static final class Greeted extends Socket {
+        private final Socket socket;
+        private final byte[] greeting;
+
+        Greeted(Socket socket, byte[] greeting) {
+            this.socket = socket;
+            this.greeting = greeting;
+        }
+
+        @Override
+        public InputStream getInputStream() throws IOException {
+            return new SequenceInputStream(new ByteArrayInputStream(greeting), socket.getInputStream());
+        }
+
+        @Override
+        public OutputStream getOutputStream() throws IOException {
+            return socket.getOutputStream();
+        }
+
+        @Override
+        public synchronized void setSoTimeout(int timeout) throws SocketException {
+            socket.setSoTimeout(timeout);
+        }
+
+        @Override
+        public SocketAddress getRemoteSocketAddress() {
+            return socket.getRemoteSocketAddress();
+        }
+
+        @Override
+        public synchronized void close() throws IOException {
+            socket.close();
+        }
+    }
+
+    private final class FollowerListener extends ServerSocket {
+        private final ServerSocket listener;
+        private final Queue<Socket> admitted = new ArrayDeque<>();
+
+        FollowerListener(ServerSocket listener) throws IOException {
+            this.listener = listener;
+        }
+
+        void acceptAll() {
+            try (ServerSocket closing = this) {
+                while (!closing.isClosed()) {
+                    Socket socket = listener.accept();
+                    followers.start(ZooKeeperInternals.transport(socket), socket.getInetAddress(), () -> {
+                        socket.setSoTimeout(Math.toIntExact(deadline.toMillis()));
+                        socket.setTcpNoDelay(true);
+                        authenticate(socket);
+                        admit(socket);
+                    });
+                }
+            } catch (IOException e) {
+                LOG.debug("The ZooKeeper leader no longer accepts followers", e);
+            }
+        }
+
+        private synchronized void admit(Socket socket) throws SocketException {
+            requireOpen();
+            admitted.add(socket);
+            notifyAll();
+        }
+
+        private void requireOpen() throws SocketException {
+            if (isClosed()) {
+                throw new SocketException("the leader's port is closed");
+            }
+        }
+
+        @Override
+        public synchronized Socket accept() throws IOException {
+            try {
+                while (admitted.isEmpty()) {
+                    requireOpen();
+                    wait();
+                }
+                return admitted.remove();
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new SocketException("interrupted while waiting for a follower");
+            }
+        }
+
+        @Override
+        public synchronized void close() throws IOException {
+            listener.close();
+            notifyAll();
+            while (!admitted.isEmpty()) {
+                admitted.remove().close();
+            }
+        }
+
+        @Override
+        public boolean isClosed() {
+            return listener.isClosed();
+        }
+
+        @Override
+        public SocketAddress getLocalSocketAddress() {
+            return listener.getLocalSocketAddress();
+        }
+    }
+}
