@@ -40,7 +40,7 @@ final class Connector {
         int colon = address.lastIndexOf(':');
         PGProperty.PG_HOST.set(settings, address.substring(0, colon));
         PGProperty.PG_PORT.set(settings, address.substring(colon + 1));
-        if (DRIVER.connect("jdbc:postgresql:///" + database, settings) instanceof BaseConnection connection) {
+        if (DRIVER.connect("jdbc:postgresql:" + database, settings) instanceof BaseConnection connection) {
             return connection;
         }
         throw new SQLException("'" + address + "' is not a valid host:port", "08004");

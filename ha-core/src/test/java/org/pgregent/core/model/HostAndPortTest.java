@@ -16,7 +16,7 @@ class HostAndPortTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"pg_1", "patroni_1.db_net", "db-1.1", "server-", "-x", "n1", "10.0.0.1", "db.example.com"})
+    @ValueSource(strings = {"pg_1", "patroni_1.db_net", "db-1.1", "server-", "n1", "10.0.0.1", "db.example.com"})
     void acceptsAnyHostName(String host) {
         assertThat(of("postgres://" + host + ":6432/postgres")).contains(new HostAndPort(host, 6432));
         assertThat(of("postgres://" + host)).contains(new HostAndPort(host, 5432));

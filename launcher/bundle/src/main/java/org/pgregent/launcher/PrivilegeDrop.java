@@ -233,7 +233,7 @@ final class PrivilegeDrop {
             throw new ConfigException(directory + " was created meanwhile: start the agent again");
         }
         for (Path each : missing) {
-            Optional<String> problem = Ownership.ofThisProcess().findProblem(each.getParent());
+            Optional<String> problem = Ownership.ofThisProcess().findProblemOnTheWayTo(each);
             if (problem.isPresent()) {
                 throw new ConfigException(user.name() + " may not create " + directory
                         + ": create it manually and chown it to " + user.name() + ". Root does not, because "

@@ -31,6 +31,7 @@ import org.pgregent.launcher.process.Jvm;
 import org.pgregent.launcher.run.Node;
 import org.pgregent.launcher.scratch.Scratch;
 import org.pgregent.launcher.security.AsUser;
+import org.pgregent.launcher.setup.LoopbackCertificate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
@@ -49,12 +50,14 @@ final class WarmUp implements Callable<Integer> {
 
     /**
      * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. Its secret is
-     * random, because a local user who could write its /config would run programs as this user.
+     * random, because a local user who could write its /config would run programs as this user. It uses TLS for the
+     * same reason: a local user could take the quorum's port first, and answer in its place.
      */
     private static final String CONFIGURATION = """
             {scope: warm, name: up,
              restapi: {listen: '127.0.0.1:%2$d', authentication: {username: a, password: '%6$s'}},
              zookeeper: {embedded: {id: 1, data_dir: '%1$s/quorum', secret: '%6$s',
+                                    cacert: '%1$s/ca.crt', cert: '%1$s/node.crt', key: '%1$s/node.key',
                                     servers: {1: '127.0.0.1:%3$d:%4$d:%5$d'}}},
              postgresql: {listen: '127.0.0.1:1', data_dir: '%1$s/data', pgpass: '%1$s/pgpass',
                           authentication: {superuser: {username: a, password: b}, replication: {username: b}}}}
@@ -91,6 +94,7 @@ final class WarmUp implements Callable<Integer> {
 
     private static void runNode(Path directory, ProviderCatalog catalog)
             throws ConfigException, IOException, InterruptedException {
+        LoopbackCertificate.write(directory);
         List<Integer> ports = Scratch.freePorts(4);
         Path file = Files.writeString(
                 directory.resolve("warm.yml"),

@@ -43,6 +43,8 @@ class RotationGuideIT {
         // roles.
         n1.run("regentctl edit-config -p work_mem=7MB -p password_encryption=md5 --force");
         stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
+        n1.sql("CREATE USER backdoor; GRANT pg_read_server_files TO backdoor");
+        n1.sql("ALTER SYSTEM SET recovery_end_command = 'true altered'");
         cluster.raiseServersVersion();
         String superuser = secret(stolen, "superuser");
         String started = n1.sql("SELECT pg_postmaster_start_time()");
@@ -52,7 +54,7 @@ class RotationGuideIT {
             String rotate = page.block("--without");
             String plan = n2.start(rotate, "n\n").exitsWith(1);
             assertThat(plan)
-                    .contains("archive_cleanup_command: \"true planted\"", "not confirmed")
+                    .contains("archive_cleanup_command: \"true planted\"", "role \"backdoor\"", "not confirmed")
                     .doesNotContain("work_mem");
             assertThat(plan.split("BEGIN CERTIFICATE", -1)).hasSize(3);
             n2.run("cp /etc/pgregent/ca-bundle.crt /mnt/shared && chmod 644 /mnt/shared/ca-bundle.crt");
@@ -62,16 +64,20 @@ class RotationGuideIT {
 
             // The first attempt ends when only n2 has its new files.
             n1.run("mkdir -p /etc/pgregent/node.key.new/obstacle");
-            SetupProcess first = n2.start(rotate, "y\n");
+            SetupProcess first = n2.start(rotate, "y\ny\n");
             assertThat(stolen.start("regent rotate " + first.token(), "").exitsWith(1))
                     .contains("n3 is not among");
             n1.start(page.block("regent1-").replaceFirst("regent1-\\S*", first.token()), "")
                     .exitsWith(1);
-            assertThat(first.exitsWith(1)).contains("repeat the commands on all machines");
+            assertThat(first.exitsWith(1)).contains("true altered", "repeat the commands on all machines");
+            // The thief was locked out before the first new file was written.
+            assertThat(thief.isValid(60)).isFalse();
+            assertThatThrownBy(() -> login(n2, "postgres", superuser))
+                    .hasMessageContaining("password authentication failed");
             client.execute("INSERT INTO kept VALUES ('interrupted')");
             n1.run("rm -r /etc/pgregent/node.key.new");
 
-            SetupProcess second = n2.start(rotate, "y\n");
+            SetupProcess second = n2.start(rotate, "y\ny\n");
             SetupProcess other = n1.start("regent rotate -", second.token() + "\n");
             second.awaitOutput("Stopping the agents");
             long began = System.nanoTime();
@@ -84,7 +90,6 @@ class RotationGuideIT {
             GuideCluster.printTime("from the stop of the agents to the end of the rotation", began);
             client.execute("INSERT INTO kept VALUES ('rotated')");
             n2.run(verifying);
-            assertThat(thief.isValid(60)).isFalse();
         }
         assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
         assertThat(n1.run("regentctl show-config"))

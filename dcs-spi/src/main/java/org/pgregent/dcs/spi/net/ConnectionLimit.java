@@ -51,6 +51,27 @@ public final class ConnectionLimit<C> {
         displaced.ifPresent(close);
     }
 
+    /**
+     * Counts the connection, unless that would displace one of a source that has hardly more. This suits clients that
+     * reconnect at once, which would otherwise displace each other without end.
+     *
+     * @return false if the connection is refused
+     */
+    public boolean offer(C connection, InetAddress from) {
+        synchronized (this) {
+            Set<InetAddress> known = members.get();
+            Map<Object, Integer> counts = counts(known);
+            Origin origin = new Origin(from, Source.of(from));
+            int own = weight(origin, counts, known);
+            if (open.size() >= max
+                    && open.values().stream().allMatch(other -> weight(other, counts, known) < own + 2)) {
+                return false;
+            }
+        }
+        add(connection, from);
+        return true;
+    }
+
     /** Stops counting the connection. */
     public synchronized void remove(C connection) {
         open.remove(connection);
@@ -58,13 +79,11 @@ public final class ConnectionLimit<C> {
 
     private Optional<C> displace(C newest) {
         Set<InetAddress> known = members.get();
-        Map<Object, Integer> counts = new HashMap<>();
-        open.values().forEach(origin -> counts.merge(group(origin, known), 1, Integer::sum));
+        Map<Object, Integer> counts = counts(known);
         Optional<C> displaced = Optional.empty();
         int highest = Integer.MIN_VALUE;
         for (Map.Entry<C, Origin> entry : open.entrySet()) {
-            Origin origin = entry.getValue();
-            int count = counts.getOrDefault(group(origin, known), 0) - (known.contains(origin.address) ? RESERVED : 0);
+            int count = weight(entry.getValue(), counts, known);
             if (count > highest && !entry.getKey().equals(newest)) {
                 highest = count;
                 displaced = Optional.of(entry.getKey());
@@ -72,6 +91,16 @@ public final class ConnectionLimit<C> {
         }
         displaced.ifPresent(open::remove);
         return displaced;
+    }
+
+    private Map<Object, Integer> counts(Set<InetAddress> known) {
+        Map<Object, Integer> counts = new HashMap<>();
+        open.values().forEach(origin -> counts.merge(group(origin, known), 1, Integer::sum));
+        return counts;
+    }
+
+    private static int weight(Origin origin, Map<Object, Integer> counts, Set<InetAddress> known) {
+        return counts.getOrDefault(group(origin, known), 0) - (known.contains(origin.address) ? RESERVED : 0);
     }
 
     /** A member is counted apart from its IPv6 network, which it may share with an attacker. */

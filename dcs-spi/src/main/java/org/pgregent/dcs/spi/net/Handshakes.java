@@ -34,6 +34,9 @@ public final class Handshakes {
     /** A TLS handshake costs milliseconds of processor time, which the agent needs to renew its lease. */
     private final RateLimit strangers = new RateLimit(20, 100, Duration.ofSeconds(1));
 
+    /** A source's first attempts have a rate of their own, so that a few busy sources cannot lock out all others. */
+    private final RateLimit firstAttempts = new RateLimit(2, 200, Duration.ofSeconds(1));
+
     /** Bounds the threads, including those whose connection was displaced and which have not exited yet. */
     private final Semaphore threads = new Semaphore(2 * CONCURRENT_MAX);
 
@@ -56,7 +59,10 @@ public final class Handshakes {
      *     was refused
      */
     public CompletableFuture<Void> begin(Closeable connection, InetAddress from) {
-        if (!from.isLoopbackAddress() && !members.get().contains(from) && !strangers.tryAcquire(from)) {
+        if (!from.isLoopbackAddress()
+                && !members.get().contains(from)
+                && !firstAttempts.tryAcquire(from)
+                && !strangers.tryAcquire(from)) {
             close(connection);
             return CompletableFuture.completedFuture(null);
         }

@@ -258,7 +258,13 @@ final class ClientPortGate {
         void closed() {
             handshake.complete(null);
             ZooKeeperServer server = factory.getZooKeeperServer();
-            if (!authenticated && !resumes && session != 0 && server != null && server.isRunning()) {
+            // An agent may have resumed the session on another server. Only an agent can have put keys on it.
+            if (!authenticated
+                    && !resumes
+                    && session != 0
+                    && server != null
+                    && server.isRunning()
+                    && server.getZKDatabase().getEphemerals(session).isEmpty()) {
                 server.closeSession(session);
             }
         }

@@ -26,6 +26,12 @@ public final class HarmlessSettings {
     private static final Pattern POSTGRESQL = Pattern.compile(
             "use_slots|use_pg_rewind|pg_ctl_timeout|remove_data_directory_on_(rewind_failure|diverged_timelines)");
 
+    private static final Set<List<String>> SECTIONS = Set.of(
+            List.of(StandbyCluster.KEY),
+            List.of("postgresql"),
+            List.of("postgresql", "parameters"),
+            List.of("postgresql", "recovery_conf"));
+
     private static final Pattern SLOTS = Pattern.compile("(permanent_(replication_)?)?slots");
 
     /** The families of parameters for resources, planning, WAL, vacuum, statistics, logging and locales. */
@@ -36,7 +42,8 @@ public final class HarmlessSettings {
             + "|log_(?!directory$|file)\\w+|logging_collector|jit|archive_mode|synchronous_commit|sync_replication_slots"
             + "|full_page_writes|summarize_wal|(superuser_)?reserved_connections|restart_after_crash|compute_query_id"
             + "|default_(statistics_target|transaction_\\w+|toast_compression|text_search_config)|plan_cache_mode"
-            + "|constraint_exclusion|client_(min_messages|connection_check_interval)|datestyle|intervalstyle|timezone");
+            + "|constraint_exclusion|client_(min_messages|connection_check_interval)|datestyle|intervalstyle|timezone"
+            + "|bytea_output|extra_float_digits|synchronized_standby_slots|\\w+\\.max_\\w+");
 
     /** No such value is a path or a command line, and only an installed library has such a name. */
     private static final Pattern WORDS = Pattern.compile("[\\w .,+-]*|[A-Z]\\w+(/[A-Z][\\w+-]+)+");
@@ -59,7 +66,7 @@ public final class HarmlessSettings {
         if (Objects.equals(before, after)) {
             return;
         }
-        if ((before == null || before instanceof Map) && (after == null || after instanceof Map)) {
+        if (isSection(path) && (before == null || before instanceof Map) && (after == null || after instanceof Map)) {
             Set<Object> keys = new LinkedHashSet<>(map(after).keySet());
             keys.addAll(map(before).keySet());
             for (Object key : keys) {
@@ -70,6 +77,11 @@ public final class HarmlessSettings {
         } else if (!isHarmless(path, after)) {
             found.add(path);
         }
+    }
+
+    /** Anywhere else a map is a value, and its text, with the keys that the caller chose, would reach PostgreSQL. */
+    private static boolean isSection(List<String> path) {
+        return path.isEmpty() || path.size() <= 2 && SLOTS.matcher(path.get(0)).matches() || SECTIONS.contains(path);
     }
 
     /** A value of null removes the setting. */

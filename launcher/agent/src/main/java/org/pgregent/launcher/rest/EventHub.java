@@ -41,7 +41,7 @@ final class EventHub implements AutoCloseable {
     private volatile Supplier<Map<String, String>> current = Map::of;
     private Map<String, String> published = Map.of();
 
-    /** A new listener beyond the limit displaces one, so that a stranger cannot take all places. */
+    /** A new listener beyond the limit displaces one of a source that has many, so that no stranger takes all places. */
     EventHub(int listenersMax, Supplier<Set<InetAddress>> members) {
         this.limit = new ConnectionLimit<>(
                 listenersMax, members, listener -> listener.disconnect(new IOException("too many listeners")));
@@ -86,12 +86,16 @@ final class EventHub implements AutoCloseable {
 
     void open(Response response, Callback callback, InetAddress from) {
         submit(() -> {
+            EventClient listener = new EventClient(response, callback);
+            if (!limit.offer(listener, from)) {
+                response.setStatus(503);
+                response.write(true, StandardCharsets.UTF_8.encode("too many listeners"), callback);
+                return;
+            }
             response.setStatus(200);
             response.getHeaders().put(HttpHeader.CONTENT_TYPE, "text/event-stream");
             response.getHeaders().put(HttpHeader.CACHE_CONTROL, "no-store");
-            EventClient listener = new EventClient(response, callback);
             listeners.add(listener);
-            limit.add(listener, from);
             listenerCount = listeners.size();
             if (listenerCount == 1) {
                 published = current.get();

@@ -38,13 +38,19 @@ public final class Ownership {
      * make the path lead elsewhere, so the caller may go on using it.
      */
     public Optional<String> findProblem(Path file) throws IOException {
+        Optional<String> problem = findProblemOnTheWayTo(file);
+        return problem.isPresent() ? problem : findProblem(file.toRealPath(), GROUP_WRITES | OTHERS_WRITE);
+    }
+
+    /** Checks only the directories and links that lead to the file, which need not exist. */
+    public Optional<String> findProblemOnTheWayTo(Path file) throws IOException {
         for (Path step : steps(file)) {
             Optional<String> problem = findProblem(step, forbiddenOnTheWay(step));
             if (problem.isPresent()) {
                 return problem;
             }
         }
-        return findProblem(file.toRealPath(), GROUP_WRITES | OTHERS_WRITE);
+        return Optional.empty();
     }
 
     /** Returns a symbolic link on the way to the file that belongs neither to root nor to the file's owner. */

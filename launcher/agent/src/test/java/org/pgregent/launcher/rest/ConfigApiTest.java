@@ -99,6 +99,8 @@ class ConfigApiTest {
                 Map.of("parameters", Map.of("log_file_mode", "0644")),
                 Map.of("parameters", Map.of("log_directory", "mine")),
                 Map.of("parameters", List.of("mine")),
+                Map.of("parameters", Map.of("archive_command", Map.of("x; id; #", Map.of()))),
+                Map.of("parameters_primary", Map.of("archive_command", Map.of("x; id; #", Map.of()))),
                 Map.of("recovery_conf", Map.of("primary_conninfo", "host=mine")),
                 Map.of("basebackup", List.of(Map.of("dbname", "host=mine"))),
                 Map.of("rewind", List.of("restore-target-wal")),

@@ -62,7 +62,7 @@ class OperationsApiTest {
     void logsARequestOnOneLineWithoutSecrets() throws IOException, InterruptedException {
         try (LogCapture log = new LogCapture()) {
             request("POST", "/reinitialize", Optional.of("{\"force\": true, \"password\": \"s3cret\"}"));
-            restart("{\"restart_pending\": \"no\\n2026-01-01 00:00:00,000 INFO: promoted self to leader\"}");
+            restart("{\"restart_pending\": \"no\\nINFO: promoted\"}");
             assertThat(log.lines().stream().filter(line -> line.startsWith("received ")))
                     .hasSize(2)
                     .noneMatch(line -> line.contains("s3cret") || line.contains("\n"))

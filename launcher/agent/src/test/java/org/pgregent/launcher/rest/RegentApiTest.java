@@ -134,7 +134,11 @@ class RegentApiTest {
     }
 
     private Socket listen(String path) throws IOException {
-        Socket socket = new Socket(InetAddress.getLoopbackAddress(), server.port());
+        return listen(path, InetAddress.getLoopbackAddress());
+    }
+
+    private Socket listen(String path, InetAddress from) throws IOException {
+        Socket socket = new Socket(InetAddress.getLoopbackAddress(), server.port(), from, 0);
         socket.getOutputStream()
                 .write(("GET " + path + " HTTP/1.1\r\nHost: x\r\n\r\n").getBytes(StandardCharsets.UTF_8));
         return socket;
@@ -208,7 +212,10 @@ class RegentApiTest {
     }
 
     private void assertANewListenerDisplacesTheOldest(String path, List<Socket> sockets) throws IOException {
-        Socket newest = listen(path);
+        try (Socket sameSource = listen(path)) {
+            assertThat(sameSource.getInputStream().readNBytes(12)).asString().isEqualTo("HTTP/1.1 503");
+        }
+        Socket newest = listen(path, InetAddress.getByName("127.0.0.2"));
         sockets.add(newest);
         assertThat(newest.getInputStream().readNBytes(12)).asString().isEqualTo("HTTP/1.1 200");
         sockets.get(0).getInputStream().transferTo(OutputStream.nullOutputStream());

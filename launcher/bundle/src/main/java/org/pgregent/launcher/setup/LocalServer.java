@@ -17,7 +17,6 @@ final class LocalServer {
     private static final String PSQL = """
             export LC_ALL=C PGOPTIONS='-c search_path=pg_catalog -c role=none -c local_preload_libraries=
                 -c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=60s'
-            test -e "$2/postmaster.pid" || { echo 'it is not running'; exit 1; }
             exec "$1" -XqAtw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -d postgres \\
                 -p "$(sed -n 4p "$2/postmaster.pid")" -h "$(sed -n 5p "$2/postmaster.pid")"
             """;
@@ -28,6 +27,22 @@ final class LocalServer {
     LocalServer(ClientConfig config) throws SetupException {
         this.dataDir = SetupCommand.text(config, "postgresql.data_dir");
         this.binDir = config.text("postgresql.bin_dir").orElse("");
+    }
+
+    boolean isRunning() throws IOException, InterruptedException {
+        return SetupCommand.postgres()
+                        .run(List.of(Path.of(binDir, "pg_ctl").toString(), "status", "-D", dataDir), new byte[0])
+                        .code()
+                == 0;
+    }
+
+    /** Returns the command that starts the server in the role that it had. It ends with a comment that names the role. */
+    String startCommand() {
+        return "sudo -u postgres %s start -D %s  # %s"
+                .formatted(
+                        Path.of(binDir, "pg_ctl"),
+                        dataDir,
+                        Files.exists(Path.of(dataDir, "standby.signal")) ? "standby" : "primary");
     }
 
     String sql(String statements) throws IOException, InterruptedException {

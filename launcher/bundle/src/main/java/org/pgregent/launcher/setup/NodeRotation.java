@@ -13,9 +13,13 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.ClientConfig;
+import org.pgregent.launcher.config.HarmlessSettings;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.ConfigSource;
@@ -32,21 +36,48 @@ import org.pgregent.launcher.security.AsUser;
 final class NodeRotation {
 
     enum Step {
-        /** Returns {@link #PRIMARY} if PostgreSQL accepts writes. */
+        /** Returns {@link #PRIMARY} or {@link #STANDBY} and the timeline, or {@link #STOPPED} and a command. */
         CHECK,
+        /** Returns the names in this machine's list of servers. */
+        LIST_SERVERS,
+        /** Returns the lines of {@link #privileges}. */
+        LIST_PRIVILEGES,
+        /** Returns, on the primary, the WAL position. */
+        POSITION,
+        /** Takes that position. */
+        AWAIT_REPLAY,
         AWAIT_PAUSE,
         STOP_AGENT,
+        LOCK_SUPERUSER,
+        END_SESSIONS,
         ERASE_QUORUM,
         REPLACE_FILES,
-        /** Returns, on the primary, the WAL position after the change. */
         SET_PASSWORDS,
         START_AGENT,
-        /** Takes that position, and returns a warning if this standby has not replayed it. */
-        END_SESSIONS,
         FINISH
     }
 
-    static final String PRIMARY = "primary";
+    static final String PRIMARY = "primary ";
+    static final String STANDBY = "standby ";
+    static final String STOPPED = "stopped ";
+
+    private static final String STATE = """
+            SELECT CASE WHEN pg_is_in_recovery()
+                THEN 'standby ' || greatest((pg_control_checkpoint()).timeline_id,
+                    (pg_control_recovery()).min_recovery_end_timeline, (SELECT received_tli FROM pg_stat_wal_receiver))
+                ELSE 'primary ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END
+            """;
+
+    private static final String PRIVILEGED_ROLES = """
+            SELECT DISTINCT to_json(login.rolname)::text FROM pg_roles login, pg_roles granted
+            WHERE login.rolcanlogin AND pg_has_role(login.oid, granted.oid, 'MEMBER')
+                AND (granted.rolsuper OR granted.rolreplication OR granted.rolcreaterole OR granted.rolname IN
+                    ('pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program'))
+            """;
+
+    private static final String ALTER_SYSTEM = """
+            SELECT json_object_agg(name, setting) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
+            """;
 
     private static final Duration WAIT_MAX = Duration.ofSeconds(60);
     private static final Duration POLL = Duration.ofMillis(250);
@@ -54,6 +85,7 @@ final class NodeRotation {
     private final Path configDir;
     private final ClientConfig config;
     private final Node node;
+    private final List<String> knownServers;
     private final Optional<LocalServer> server;
     private final KeyPair keys = Authority.newKeys();
     private final Map<String, String> files = new LinkedHashMap<>();
@@ -64,8 +96,10 @@ final class NodeRotation {
         this.configDir = configDir;
         this.config = config;
         String name = SetupCommand.text(config, "name");
-        String host = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)))
-                .find(name)
+        ServerList known = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
+        this.knownServers =
+                known.servers().stream().map(ServerList.Server::name).toList();
+        String host = known.find(name)
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE))
                 .host();
         boolean witness = config.flag("regent.witness");
@@ -147,22 +181,62 @@ final class NodeRotation {
     String perform(Channel.Perform request) throws IOException, InterruptedException {
         switch (request.step()) {
             case CHECK -> {
-                return isPrimary() ? PRIMARY : "";
+                return server.isPresent() ? state(server.get()) : "";
             }
+            case LIST_SERVERS -> {
+                return String.join("\n", knownServers);
+            }
+            case LIST_PRIVILEGES -> {
+                return String.join("\n", privileges());
+            }
+            case POSITION -> {
+                return isPrimary() ? server.orElseThrow().sql("SELECT pg_current_wal_flush_lsn()") : "";
+            }
+            case AWAIT_REPLAY -> awaitReplay(request.argument());
+            case LOCK_SUPERUSER -> lockSuperuser();
             case AWAIT_PAUSE -> awaitPause();
             case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
             case ERASE_QUORUM -> eraseQuorum();
             case REPLACE_FILES -> replaceFiles();
-            case SET_PASSWORDS -> {
-                return isPrimary() ? setPasswords() : "";
-            }
+            case SET_PASSWORDS -> setPasswords();
             case START_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
-            case END_SESSIONS -> {
-                return server.isPresent() ? endSessions(server.get(), request.argument()) : "";
-            }
+            case END_SESSIONS -> endSessions();
             case FINISH -> {}
         }
         return "";
+    }
+
+    private static String state(LocalServer local) throws IOException, InterruptedException {
+        return local.isRunning() ? local.sql(STATE) : STOPPED + local.startCommand();
+    }
+
+    /**
+     * Describes, one per line, what could let an intruder back in: the settings in effect on this node that can run
+     * programs or admit users, and the other roles that can read the new secrets.
+     */
+    SortedSet<String> privileges() throws IOException, InterruptedException {
+        SortedSet<String> lines = new TreeSet<>();
+        if (server.isPresent() && server.get().isRunning()) {
+            LocalServer local = server.get();
+            lines.addAll(privilegedSettings("", local.dynamicConfiguration()));
+            Map<String, Object> altered = Json.object(local.sql(ALTER_SYSTEM)).orElse(Map.of());
+            lines.addAll(privilegedSettings("ALTER SYSTEM, ", Map.of("postgresql", Map.of("parameters", altered))));
+            local.sql(PRIVILEGED_ROLES).lines().forEach(role -> lines.add("  role " + role));
+            for (String user : List.of("superuser", "replication")) {
+                config.text("postgresql.authentication." + user + ".username")
+                        .ifPresent(name -> lines.remove("  role " + Json.spaced(name)));
+            }
+        }
+        return lines;
+    }
+
+    /** The values are shown as JSON, so that a line break in one cannot hide anything. */
+    static List<String> privilegedSettings(String origin, Map<String, Object> dynamic) {
+        Document document = Document.of(dynamic, "");
+        return HarmlessSettings.privilegedChanges(Map.of(), dynamic).stream()
+                .map(path -> "  " + origin + String.join(".", path).replaceAll("\\p{Cc}", " ") + ": "
+                        + Json.spaced(document.at(path).orElse("")))
+                .toList();
     }
 
     private boolean isPrimary() throws IOException, InterruptedException {
@@ -214,35 +288,55 @@ final class NodeRotation {
         }
     }
 
-    private String setPasswords() throws IOException, InterruptedException {
-        ClusterSettings next = settings.orElseThrow();
-        return server.orElseThrow()
-                .sql(ClusterSettings.User.WITHOUT_LOGGING
-                        + "BEGIN; ALTER ROLE %s PASSWORD '%s'; ALTER ROLE %s PASSWORD '%s'; COMMIT;"
-                                .formatted(
-                                        quoted(next.superuser().name(), "\""),
-                                        next.superuser().verifier(),
-                                        quoted(next.replication().name(), "\""),
-                                        next.replication().verifier())
-                        + "SELECT pg_current_wal_flush_lsn();");
+    /** The standbys keep their replication password, so that they receive this change even if they reconnect. */
+    private void lockSuperuser() throws IOException, InterruptedException {
+        if (isPrimary()) {
+            server.orElseThrow()
+                    .sql("ALTER ROLE %s PASSWORD NULL"
+                            .formatted(quoted(settings.orElseThrow().superuser().name(), "\"")));
+        }
     }
 
-    /** A new password does not end the sessions that the former one has opened. */
-    private String endSessions(LocalServer local, String position) throws IOException, InterruptedException {
+    private void setPasswords() throws IOException, InterruptedException {
+        ClusterSettings next = settings.orElseThrow();
+        if (isPrimary()) {
+            server.orElseThrow()
+                    .sql(ClusterSettings.User.WITHOUT_LOGGING
+                            + "BEGIN; ALTER ROLE %s PASSWORD '%s'; ALTER ROLE %s PASSWORD '%s'; COMMIT;"
+                                    .formatted(
+                                            quoted(next.superuser().name(), "\""),
+                                            next.superuser().verifier(),
+                                            quoted(next.replication().name(), "\""),
+                                            next.replication().verifier()));
+        }
+    }
+
+    /** A standby accepts a former password until it has replayed the change. */
+    private void awaitReplay(String position) throws IOException, InterruptedException {
         String replayed = "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + quoted(position, "'");
         long start = System.nanoTime();
-        while (!local.sql(replayed).equals("t") && System.nanoTime() - start < WAIT_MAX.toNanos()) {
+        while (server.isPresent() && !server.get().sql(replayed).equals("t")) {
+            if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
+                throw new SetupException(node.name() + " has not replayed the WAL up to " + position
+                        + ", so it would keep the former passwords: start its agent and let it catch up, or use --without "
+                        + node.name());
+            }
             Thread.sleep(POLL.toMillis());
         }
-        boolean current = local.sql(replayed).equals("t");
+    }
+
+    /** A new password does not end the sessions that the former one has opened. Only the standbys keep theirs. */
+    private void endSessions() throws IOException, InterruptedException {
         ClusterSettings next = settings.orElseThrow();
-        local.sql(
-                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename IN (%s, %s) AND client_addr <> ALL ('{%s}')"
-                        .formatted(
-                                quoted(next.superuser().name(), "'"),
-                                quoted(next.replication().name(), "'"),
-                                String.join(",", memberAddresses)));
-        return current ? "" : node.name() + " accepts the former passwords until it has replayed " + position + ".";
+        if (server.isPresent()) {
+            server.get().sql("""
+                            SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE client_addr IS NOT NULL
+                                AND (usename = %s OR usename = %s AND client_addr <> ALL ('{%s}'))
+                            """.formatted(
+                            quoted(next.superuser().name(), "'"),
+                            quoted(next.replication().name(), "'"),
+                            String.join(",", memberAddresses)));
+        }
     }
 
     private static String quoted(String text, String quote) {

@@ -20,6 +20,7 @@ final class PendingRotation {
 
     private static final String RECIPIENTS = "recipients";
     private static final String PAUSED = "paused";
+    private static final String STOPPING = "stopping";
 
     private final Path configDir;
     private final Path directory;
@@ -69,6 +70,21 @@ final class PendingRotation {
     /** Must be called before the cluster is paused. */
     void notePause() throws IOException {
         NodeFiles.replace(directory.resolve(PAUSED), "");
+    }
+
+    /** Must be called before the agents are stopped. */
+    void noteStop() throws IOException {
+        NodeFiles.replace(directory.resolve(STOPPING), "");
+    }
+
+    boolean hasStoppedAgents() {
+        return Files.exists(directory.resolve(STOPPING));
+    }
+
+    /** Returns the machines that an interrupted rotation has included. */
+    List<String> recipients() throws IOException {
+        Path file = directory.resolve(RECIPIENTS);
+        return Files.exists(file) ? Files.readAllLines(file) : List.of();
     }
 
     boolean hasPaused() {

@@ -6,16 +6,17 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.SortedSet;
+import java.util.TreeSet;
 import java.util.stream.Collectors;
-import org.pgregent.core.cluster.Json;
 import org.pgregent.launcher.config.ClientConfig;
-import org.pgregent.launcher.config.HarmlessSettings;
 import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.ctl.client.Cluster;
 import org.pgregent.launcher.ctl.client.ClusterConnector;
 import org.pgregent.launcher.ctl.client.ClusterState;
@@ -32,12 +33,16 @@ final class Rotation {
     private static final Duration POLL = Duration.ofMillis(500);
     private static final int WRITE_ATTEMPTS = 10;
 
+    private static final String STOPPED = "The agents may be stopped, and there is no failover: repeat the commands on"
+            + " all machines. Do not resume the cluster before the primary's agent runs";
+
     private final Path configDir;
     private final ClientConfig config;
     private final NodeRotation own;
     private final LocalServer server;
     private final PendingRotation pending;
     private final List<Node> nodes = new ArrayList<>();
+    private final SortedSet<String> shown = new TreeSet<>();
     private String outcome = "Nothing was changed";
 
     Rotation(Path configDir, ClientConfig config, NodeRotation own) throws SetupException {
@@ -50,28 +55,35 @@ final class Rotation {
 
     void run(List<String> without, boolean confirmed, Invitation.Options options)
             throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+        if (pending.hasStoppedAgents()) {
+            outcome = STOPPED;
+        }
         ClusterSettings settings = ClusterSettings.read(config, 0).withNewSecrets();
-        ServerList listed;
-        Map<String, Object> dynamic;
+        // An intruder can write the list in the DCS, so it can only add machines to this node's own.
+        ServerList local;
+        Set<String> known = new TreeSet<>(pending.recipients());
+        Map<String, Object> dynamic = server.dynamicConfiguration();
         try (ClusterConnector connector = SetupCommand.connector(config)) {
             QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
+            local = quorum.local();
+            local.servers().forEach(each -> known.add(each.name()));
             try {
-                listed = quorum.newest();
-                dynamic = sharedConfig(connector).document();
+                quorum.newest().servers().forEach(each -> known.add(each.name()));
+                shown.addAll(NodeRotation.privilegedSettings(
+                        "", sharedConfig(connector).document()));
             } catch (CtlException e) {
                 System.out.println("This node's own files are used, because the DCS does not answer.");
-                listed = quorum.local();
-                dynamic = server.dynamicConfiguration();
             }
         }
         if (dynamic.get("standby_cluster") instanceof Map<?, ?> source && !source.isEmpty()) {
             throw new SetupException("a standby cluster cannot change the passwords, which are those of its source");
         }
-        List<String> machines = remaining(listed, without);
+        List<String> machines = remaining(local, known, without);
         Authority ca = pending.authority(settings.scope(), machines);
-        System.out.println(Terminal.harmless(plan(settings, machines, dynamic)));
+        shown.addAll(own.privileges());
+        System.out.println(Terminal.harmless(plan(settings, machines)));
         if (!confirmed) {
-            confirm();
+            confirm("Do the clients have the bundle, and are these settings and roles yours?");
         }
         try (Invitation invitation = new Invitation(own.node().address(), options, ca, settings)) {
             try {
@@ -79,11 +91,21 @@ final class Rotation {
                 nodes.addAll(invitation.gatherMembers(machines.stream()
                         .filter(name -> !name.equals(own.node().name()))
                         .toList()));
-                ServerList servers = newQuorum(listed);
+                requireAllKnown(invitation, machines, without);
+                requireOnePrimary(invitation);
+                String others = unconfirmedPrivileges(invitation);
+                if (!others.isEmpty()) {
+                    System.out.println(Terminal.harmless("The other machines also have:\n" + others));
+                    if (!confirmed) {
+                        confirm("Are these yours too?");
+                    }
+                }
+                awaitReplay(invitation);
+                ServerList servers = newQuorum(local);
                 pending.noteRecipients(machines);
                 own.prepare(NodeFiles.installation(own.node(), own.publicKey(), ca, settings, servers));
                 invitation.install(servers);
-                rotate(invitation, privileged(dynamic));
+                rotate(invitation);
             } catch (IOException | CtlException e) {
                 SetupException failure = new SetupException(SetupCommand.describe(e) + ". " + outcome);
                 invitation.fail(failure);
@@ -92,32 +114,49 @@ final class Rotation {
         }
     }
 
-    private List<String> remaining(ServerList listed, List<String> without) throws SetupException {
+    private List<String> remaining(ServerList local, Set<String> known, List<String> without) throws SetupException {
         without.stream()
-                .filter(name -> listed.find(name).isEmpty())
+                .filter(name -> !known.contains(name))
                 .forEach(name -> System.out.println(name + " is not a node of this cluster, or is already removed."));
-        List<String> machines = listed.servers().stream()
-                .map(ServerList.Server::name)
-                .filter(name -> !without.contains(name))
-                .toList();
+        List<String> machines =
+                known.stream().filter(name -> !without.contains(name)).toList();
         if (!machines.contains(own.node().name())) {
             throw new SetupException(own.node().name() + " is this node: run the command on a node that remains");
         }
-        if (2 * machines.size() <= listed.servers().size()) {
+        if (2 * machines.size() <= local.servers().size()) {
             throw new SetupException("the machines that are left out could form a quorum and elect a second primary:"
-                    + " more than half of " + listed.names() + " must remain");
+                    + " more than half of " + local.names() + " must remain");
+        }
+        if (2 * machines.size() <= known.size()) {
+            System.out.println("WARNING: by the list in the DCS, " + String.join(", ", without)
+                    + " could form a quorum and elect a second primary. Power them off first.");
         }
         return machines;
     }
 
-    private String plan(ClusterSettings settings, List<String> machines, Map<String, Object> dynamic)
+    /** This node's list may be outdated. Machines that are left out unknowingly would keep a quorum of their own. */
+    private void requireAllKnown(Invitation invitation, List<String> machines, List<String> without)
             throws IOException, InterruptedException {
-        List<String> roles = new ArrayList<>(
-                server.sql("SELECT rolname FROM pg_roles WHERE rolcanlogin AND (rolsuper OR rolreplication) ORDER BY 1")
-                        .lines()
-                        .toList());
-        roles.removeAll(
-                List.of(settings.superuser().name(), settings.replication().name()));
+        for (Map.Entry<String, String> list :
+                perform(invitation, Step.LIST_SERVERS, "").entrySet()) {
+            for (String name : list.getValue().lines().toList()) {
+                if (!machines.contains(name) && !without.contains(name)) {
+                    throw new SetupException(list.getKey() + " also knows the machine " + name
+                            + ": begin the rotation on " + list.getKey() + ", or use --without " + name);
+                }
+            }
+        }
+    }
+
+    /** Returns the privileges that the operator has not seen yet, which then count as seen. */
+    private String unconfirmedPrivileges(Invitation invitation) throws IOException, InterruptedException {
+        return perform(invitation, Step.LIST_PRIVILEGES, "").values().stream()
+                .flatMap(String::lines)
+                .filter(shown::add)
+                .collect(Collectors.joining("\n"));
+    }
+
+    private String plan(ClusterSettings settings, List<String> machines) throws IOException {
         return """
                 The CA, the quorum secret and the passwords of %s will be replaced on %s.
 
@@ -125,35 +164,24 @@ final class Rotation {
                 in place of ca.crt:
 
                 %s
-                These settings of the cluster can run programs or admit users. Remove any that you do not know, with
-                'regentctl edit-config':
+                These settings can run programs or admit users, and these roles, whose passwords do not change, can read
+                the new secrets or the data. Remove any that you do not know:
+
                 %s
 
-                Other roles with superuser or replication rights, whose passwords do not change: %s
-
                 PostgreSQL keeps running. While the agents restart, there is no failover, and their health checks fail.
-                Clients that log in as %s need its new password afterwards.
+                The network sessions of %s are ended, and it then needs its new password.
                 """.formatted(
                         settings.scope(),
                         String.join(", ", machines),
                         pending.bundleFile(),
                         Files.readString(pending.bundleFile()),
-                        privileged(dynamic),
-                        roles.isEmpty() ? "none" : String.join(", ", roles),
+                        String.join("\n", shown),
                         settings.superuser().name());
     }
 
-    /** The values are shown as JSON, so that a line break in one cannot hide anything. */
-    private static String privileged(Map<String, Object> dynamic) {
-        Document document = Document.of(dynamic, "");
-        return HarmlessSettings.privilegedChanges(Map.of(), dynamic).stream()
-                .map(path -> "  " + String.join(".", path) + ": "
-                        + Json.spaced(document.at(path).orElse("")))
-                .collect(Collectors.joining("\n"));
-    }
-
-    private static void confirm() throws IOException {
-        System.out.print("Do the clients have the bundle, and are these settings yours? [y/N] ");
+    private static void confirm(String question) throws IOException {
+        System.out.print(question + " [y/N] ");
         System.out.flush();
         if (!SetupCommand.readLine().strip().matches("(?i)y|yes")) {
             System.out.println();
@@ -163,37 +191,44 @@ final class Rotation {
     }
 
     /** The machines report their own addresses, because an intruder could have changed those in the DCS. */
-    private ServerList newQuorum(ServerList listed) {
+    private ServerList newQuorum(ServerList local) {
         List<ServerList.Server> servers = new ArrayList<>();
-        for (ServerList.Server each : listed.servers()) {
-            nodes.stream()
-                    .filter(node -> node.name().equals(each.name()))
-                    .forEach(node -> servers.add(new ServerList.Server(
-                            each.id(), ServerList.address(node.address()), node.name(), node.witness())));
+        int highestId = local.highestId();
+        for (Node node : nodes) {
+            Optional<ServerList.Server> known = local.find(node.name());
+            int id = known.isPresent() ? known.get().id() : ++highestId;
+            servers.add(new ServerList.Server(id, ServerList.address(node.address()), node.name(), node.witness()));
         }
-        return new ServerList(1, listed.highestId(), servers);
+        servers.sort(Comparator.comparing(ServerList.Server::id));
+        return new ServerList(1, highestId, servers);
     }
 
-    private void rotate(Invitation invitation, String confirmedSettings)
-            throws IOException, ConfigException, CtlException, InterruptedException {
-        requireOnePrimary(invitation);
+    private void rotate(Invitation invitation) throws IOException, ConfigException, CtlException, InterruptedException {
         invitation.report("Pausing the cluster.");
         pause();
-        outcome = "The cluster may be paused. Repeat the commands on all machines, or run 'regentctl resume'";
+        if (!pending.hasStoppedAgents()) {
+            outcome = "The cluster may be paused. Repeat the commands on all machines, or run 'regentctl resume'";
+        }
         perform(invitation, Step.AWAIT_PAUSE, "");
-
         invitation.report("Stopping the agents. PostgreSQL keeps running.");
-        outcome = "The agents may be stopped, and there is no failover: repeat the commands on all machines";
+        pending.noteStop();
+        outcome = STOPPED;
         perform(invitation, Step.STOP_AGENT, "");
         requireOnePrimary(invitation);
+        // A superuser can read the new files. The second round undoes a password that a session has set in the first.
+        for (int round = 0; round < 2; round++) {
+            perform(invitation, Step.LOCK_SUPERUSER, "");
+            endSessions(invitation);
+        }
+        String planted = unconfirmedPrivileges(invitation);
+        if (!planted.isEmpty()) {
+            throw new SetupException("these have appeared since you confirmed:\n" + planted);
+        }
         // Every machine gives up the former quorum before any gets the new secret, so there are never two quorums.
         perform(invitation, Step.ERASE_QUORUM, "");
-
         invitation.report("Replacing the certificates and the secrets.");
         perform(invitation, Step.REPLACE_FILES, "");
-        String position =
-                String.join("", perform(invitation, Step.SET_PASSWORDS, "").values());
-
+        perform(invitation, Step.SET_PASSWORDS, "");
         invitation.report("Starting the agents.");
         perform(invitation, Step.START_AGENT, "");
         List<String> notes = new ArrayList<>();
@@ -201,11 +236,7 @@ final class Rotation {
             awaitMembers(connector, invitation);
             outcome =
                     "The secrets are replaced, but the cluster may still be paused: repeat the commands on all machines";
-            notes.addAll(perform(invitation, Step.END_SESSIONS, position).values());
-            String settings = privileged(sharedConfig(connector).document());
-            if (!settings.equals(confirmedSettings)) {
-                notes.add("WARNING: these settings were changed during the rotation. Check them again:\n" + settings);
-            }
+            endSessions(invitation);
             if (pending.hasPaused()) {
                 setPause(connector, false);
             } else {
@@ -217,19 +248,55 @@ final class Rotation {
         invitation.finish(Terminal.harmless(summary(notes)));
     }
 
+    private void awaitReplay(Invitation invitation) throws IOException, InterruptedException {
+        String position = String.join("", perform(invitation, Step.POSITION, "").values());
+        perform(invitation, Step.AWAIT_REPLAY, position);
+    }
+
+    private void endSessions(Invitation invitation) throws IOException, InterruptedException {
+        awaitReplay(invitation);
+        perform(invitation, Step.END_SESSIONS, "");
+    }
+
     private Map<String, String> perform(Invitation invitation, Step step, String argument)
             throws IOException, InterruptedException {
         return invitation.perform(new Channel.Perform(step, argument), own, nodes.size() - 1);
     }
 
     private void requireOnePrimary(Invitation invitation) throws IOException, InterruptedException {
-        Map<String, String> roles = perform(invitation, Step.CHECK, "");
-        long primaries =
-                roles.values().stream().filter(NodeRotation.PRIMARY::equals).count();
-        if (primaries != 1) {
-            throw new SetupException("exactly one of " + String.join(", ", roles.keySet())
-                    + " must run the primary, but " + primaries + " do: see 'regentctl health'");
+        requireOnePrimary(perform(invitation, Step.CHECK, ""));
+    }
+
+    /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
+    static void requireOnePrimary(Map<String, String> states) throws SetupException {
+        List<String> primaries = states.keySet().stream()
+                .filter(name -> states.getOrDefault(name, "").startsWith(NodeRotation.PRIMARY))
+                .toList();
+        for (Map.Entry<String, String> node : states.entrySet()) {
+            String state = node.getValue();
+            if (state.startsWith(NodeRotation.STOPPED)) {
+                throw new SetupException("PostgreSQL is not running on " + node.getKey()
+                        + (primaries.isEmpty() || state.endsWith("standby")
+                                ? ": start it there with '" + state.substring(NodeRotation.STOPPED.length()) + "'"
+                                : ", a former primary that must not be started: use --without " + node.getKey()));
+            }
         }
+        if (primaries.size() != 1) {
+            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
+                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
+        }
+        String primary = primaries.get(0);
+        for (Map.Entry<String, String> node : states.entrySet()) {
+            if (timeline(node.getValue()) > timeline(states.getOrDefault(primary, ""))) {
+                throw new SetupException(node.getKey() + " is on a later timeline than " + primary
+                        + ", which is therefore a former primary: stop its PostgreSQL, and fail over to "
+                        + node.getKey());
+            }
+        }
+    }
+
+    private static long timeline(String state) {
+        return state.isEmpty() ? 0 : Long.parseLong(state.substring(state.indexOf(' ') + 1));
     }
 
     /** After an interrupted rotation there may be no DCS. The next step then finds that the agents are still paused. */

@@ -2,11 +2,10 @@ package org.pgregent.launcher.setup;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
-import java.io.BufferedReader;
+import java.io.ByteArrayOutputStream;
 import java.io.Console;
 import java.io.File;
 import java.io.IOException;
-import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.FileSystemException;
 import java.nio.file.Files;
@@ -104,8 +103,12 @@ abstract class SetupCommand implements Callable<Integer> {
     }
 
     static String readLine() throws IOException {
-        return Objects.requireNonNullElse(
-                new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).readLine(), "");
+        // Nothing is read ahead, because the next line may answer the next question.
+        ByteArrayOutputStream line = new ByteArrayOutputStream();
+        for (int next = System.in.read(); next >= 0 && next != '\n'; next = System.in.read()) {
+            line.write(next);
+        }
+        return line.toString(StandardCharsets.UTF_8);
     }
 
     static ClusterConnector connector(ClientConfig config) {

@@ -182,7 +182,7 @@ public final class HttpPeers implements Peers {
     /** Sends a JSON POST request. The future completes or fails within the timeout. */
     CompletableFuture<HttpResponse<String>> post(
             String url, String json, Optional<String> credentials, Duration timeout) {
-        if (tlsClient.tlsFiles().verify() && !url.startsWith("https://")) {
+        if (credentials.isPresent() && tlsClient.tlsFiles().verify() && !url.startsWith("https://")) {
             return CompletableFuture.failedFuture(
                     new IOException("restapi.verify_members is on, so no password is sent without TLS"));
         }
