@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
@@ -40,6 +41,7 @@ import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.observe.ClusterIdentityFile;
 import org.pgregent.pg.observe.Diagnostics;
+import org.pgregent.pg.observe.EvidenceFile;
 import org.pgregent.pg.observe.HistoryArchiver;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
@@ -91,6 +93,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final PgPromotion promotion;
     private final PgScripts scripts;
     private final ClusterIdentityFile identityFile;
+    private final EvidenceFile evidence;
+    private final SkippedTimelines skipped;
     private final WalSenders senders;
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
@@ -142,7 +146,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
         this.identityFile = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
-        SkippedTimelines skipped = new SkippedTimelines(config.dataDir());
+        this.skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
                 config,
                 dataDirectory,
@@ -151,7 +155,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 files,
                 probe,
                 new ReplayedTimeline(timelineCheck, skipped),
+                wal,
                 changes);
+        this.evidence = new EvidenceFile(config.directories().stateDir());
         this.slots = new Slots(sql);
         this.slotCopier = new SlotCopier(config.dataDir(), sql, connections, passwords);
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
@@ -285,6 +291,25 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     @Override
+    public Optional<String> savedEvidence() {
+        return evidence.read();
+    }
+
+    @Override
+    public void saveEvidence(String text) {
+        evidence.save(text);
+    }
+
+    @Override
+    public boolean hasCommitsBeyond(PostgresSettings settings, Upstream leader, KeptCommits kept, Duration timeout)
+            throws PostgresException, InterruptedException {
+        dataDirectory.requirePresent();
+        files.beforeConnecting(settings);
+        // An interrupted pg_rewind has passed this check, and may have copied some of the leader's WAL.
+        return !dataDirectory.isHalfRewound() && timelineCheck.hasCommitsBeyond(leader, kept, Deadline.in(timeout));
+    }
+
+    @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
         sql.checkpoint(Deadline.in(timeout));
         // Clear the cached pg_control data, or the agent would miss this checkpoint and request another one.
@@ -301,13 +326,29 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
+        startStandby(settings, PgConfigFiles.RunAs.standbyOf(upstream), timeout);
+    }
+
+    @Override
+    public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Timeline last, Duration timeout)
+            throws PostgresException, InterruptedException {
+        // The parameter takes effect only at a start, so it is set only if it keeps the standby off a timeline.
+        boolean needed = skipped.hasHistoryAfter(last);
+        startStandby(
+                settings,
+                new PgConfigFiles.RunAs(true, upstream, Optional.of(last).filter(any -> needed)),
+                timeout);
+    }
+
+    private void startStandby(PostgresSettings settings, PgConfigFiles.RunAs role, Duration timeout)
+            throws PostgresException, InterruptedException {
         dataDirectory.requirePresent();
         if (settings.synchronous().isPresent() && Files.exists(config.dataDir().resolve("backup_label"))) {
             // Record that this standby must catch up before it may vote in a leader election, because it may lack
             // commits that it once confirmed. backup_label exists after a clone, pg_rewind or a manual restore.
             catchUpPending.set(true);
         }
-        server.start(settings, PgConfigFiles.RunAs.standbyOf(upstream), Deadline.in(timeout));
+        server.start(settings, role, Deadline.in(timeout));
     }
 
     @Override
@@ -558,6 +599,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     /** Stops this object's threads and closes its connections. PostgreSQL keeps running. */
     @Override
     public void close() {
+        evidence.close();
         archiver.close();
         stalls.close();
         slots.close();

@@ -97,7 +97,8 @@ final class PgServer {
                 role,
                 settings.isPresent() ? files.commandLine() : Map.of(),
                 files.synchronousCommit(),
-                clientsHeld.isSet());
+                clientsHeld.isSet(),
+                settings.filter(PostgresSettings::isStrict).isPresent());
     }
 
     /** Notes a change of the local configuration, so that PostgreSQL's files count as outdated until rewritten. */

@@ -42,6 +42,7 @@ final class Calls {
     private final EtcdSettings settings;
     private final Endpoints endpoints;
     private final Connector connector;
+    private final ClusterIdentity identity = new ClusterIdentity();
     private final HttpPages pages;
     private final Failures failures;
     /** Servers that have answered a v3 API request, and so need no probe for a wrong protocol or version. */
@@ -97,6 +98,7 @@ final class Calls {
                 try {
                     int untriedServers = Math.max(
                             1, Math.min(MAX_SHARES, endpoints.all(deadline).size() - tried.size()));
+                    identify(connection, deadline.leftNanos() / untriedServers);
                     T answer = attempt.run(connection.client(), request, deadline.leftNanos() / untriedServers);
                     connector.recordResponse(connection);
                     verifiedServers.add(connection.server());
@@ -108,6 +110,37 @@ final class Calls {
                     connection.release();
                 }
             }
+        }
+
+        /** Asks a new connection for its cluster ID first, because another cluster would report the lease as gone. */
+        private void identify(Connection connection, long connectNanos) throws AttemptFailedException, DcsException {
+            int servers = endpoints.all(deadline).size();
+            if (servers == 1 || connection.isIdentified()) {
+                return;
+            }
+            long id;
+            try {
+                id = new Attempt(deadline)
+                        .run(
+                                connection.client(),
+                                client -> client.getClusterClient().listMember().thenApply(list -> list.getHeader()
+                                        .getClusterId()),
+                                connectNanos);
+            } catch (AttemptFailedException failure) {
+                if (failures.rejection(failure, operation, connector.configuredLogin())
+                        .isEmpty()) {
+                    throw new AttemptFailedException(failure.status(), failure, false);
+                }
+                // The request itself shows whether this user may do anything.
+                id = 0;
+            }
+            if (!identity.admits(connection.server(), id, servers)) {
+                throw new AttemptFailedException(
+                        Status.UNAVAILABLE.withDescription("it belongs to another etcd cluster; correct etcd3.hosts"),
+                        new IllegalStateException("cluster ID " + Long.toHexString(id)),
+                        false);
+            }
+            connection.markIdentified();
         }
 
         /** Handles a failed attempt: returns normally if the request should be retried, and throws otherwise. */

@@ -27,6 +27,7 @@ final class Connection {
     private boolean retired;
     private boolean excused;
     private int unanswered;
+    private volatile boolean identified;
 
     private Connection(Endpoint server, Client client) {
         this.server = server;
@@ -70,6 +71,14 @@ final class Connection {
 
     Client client() {
         return client;
+    }
+
+    boolean isIdentified() {
+        return identified;
+    }
+
+    void markIdentified() {
+        identified = true;
     }
 
     synchronized void use() {

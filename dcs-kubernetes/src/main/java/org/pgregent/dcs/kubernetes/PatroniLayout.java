@@ -21,7 +21,7 @@ final class PatroniLayout implements Layout {
     private static final String MEMBERS = "/members/";
     private static final String OPTIME = "optime";
     private static final Pattern KEY = Pattern.compile(
-            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain)|(.*)/members/[^/]+");
+            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain|regent_removed)|(.*)/members/[^/]+");
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -90,7 +90,8 @@ final class PatroniLayout implements Layout {
     private Stream<KeyMapping> fixed(String prefix) {
         ObjectName lock = lock(prefix);
         ObjectName config = object(prefix, "-config");
-        List<String> failoverFields = List.of("leader", "member", "scheduled_at", "regent_no_drain");
+        List<String> failoverFields =
+                List.of("leader", "member", "scheduled_at", "regent_no_drain", "regent_accept_data_loss");
         return Stream.of(
                 new LeaderKeyMapping(prefix + "/leader", lock, settings, pod, defaultTtl),
                 new JsonFieldsMapping(
@@ -104,7 +105,8 @@ final class PatroniLayout implements Layout {
                                 "regent_timeline",
                                 "regent_standby_leader",
                                 "regent_failover_slots",
-                                "regent_catalog_xmin"),
+                                "regent_catalog_xmin",
+                                "regent_floors"),
                         Set.of("regent_standby_leader"),
                         false),
                 new KeyMapping(prefix + "/failsafe", lock, "failsafe"),
@@ -112,6 +114,7 @@ final class PatroniLayout implements Layout {
                 new KeyMapping(prefix + "/initialize", config, "initialize"),
                 new KeyMapping(prefix + "/history", config, "history"),
                 new KeyMapping(prefix + "/regent_drain", config, "regent_drain"),
+                new KeyMapping(prefix + "/regent_removed", config, "regent_removed"),
                 new JsonFieldsMapping(
                         prefix + "/sync",
                         object(prefix, "-sync"),

@@ -8,6 +8,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
@@ -50,9 +51,6 @@ final class ActionExecutor {
     private Optional<String> claim = Optional.empty();
     private Optional<ExitStatus> exitStatus = Optional.empty();
 
-    /** The last leader's member key, so that an election can query that node after the key is gone. */
-    private Optional<MemberView> lastLeader = Optional.empty();
-
     ActionExecutor(
             LocalNode local,
             Dcs dcs,
@@ -84,7 +82,7 @@ final class ActionExecutor {
 
     /** Executes the action. Returns false if it failed, in which case the caller waits before the next HA cycle. */
     boolean run(Action action, Context context) {
-        context.cluster().leaderMember().ifPresent(member -> lastLeader = Optional.of(member));
+
         try {
             return dispatch(action, context);
         } catch (DcsException e) {
@@ -125,7 +123,10 @@ final class ActionExecutor {
         } else if (action instanceof Action.RecordPosition record) {
             return recordPosition(record.optime(), record.seenStatusVersion(), c);
         } else if (action instanceof Action.RecordTimeline record) {
-            return writeStatus(layout.renderStatus(record.next(), status(c)), record.seenStatusVersion(), c);
+            StatusView next = status(c)
+                    .orElse(new StatusView(Map.of()))
+                    .with(record.floors(), c.cluster().systemId(), Optional.empty());
+            return writeStatus(layout.renderStatus(record.next(), Optional.of(next)), record.seenStatusVersion(), c);
         } else if (action instanceof Action.WriteSync write) {
             return writeAsLeader(layout.sync(), layout.renderObject(write.sync().fields()), write.seenVersion(), c);
         } else if (action instanceof Action.DeleteSync delete) {
@@ -305,12 +306,13 @@ final class ActionExecutor {
 
     /** Writes the leader's final WAL position to /status, where the next leader compares its own WAL with it. */
     private boolean recordPosition(Lsn optime, Optional<String> seenVersion, Context c) throws DcsException {
+        StatusView last = status(c).orElse(new StatusView(Map.of()));
+        StatusView next = c.cluster().wasLedWithoutFloors() || c.cluster().isStandbyCluster()
+                ? last
+                : last.with(
+                        c.cluster().floors().orElse(Floors.NONE), c.cluster().systemId(), Optional.of(optime));
         Action.StatusUpdate update = new Action.StatusUpdate(
-                Optional.of(optime),
-                Map.of(),
-                List.of(),
-                status(c).map(StatusView::leaderFields).orElse(Map.of()),
-                Optional.empty());
+                Optional.of(optime), Map.of(), List.of(), next.leaderFields(), Optional.empty());
         return writeStatus(layout.renderStatus(update, status(c)), seenVersion, c);
     }
 
@@ -417,18 +419,19 @@ final class ActionExecutor {
     }
 
     private boolean queryPeers(Action.ProbeMembers query, Context c) {
+        ClusterView cluster = c.cluster();
         peers.query(
                 query.names().stream()
-                        .flatMap(
-                                name -> c
-                                        .cluster()
-                                        .member(name)
-                                        .or(() ->
-                                                lastLeader.filter(m -> m.name().equals(name)))
-                                        .stream())
-                        .flatMap(m -> m.apiUrl().map(url -> new Peers.Peer(m.name(), url)).stream())
+                        .flatMap(name -> cluster
+                                .member(name)
+                                .flatMap(MemberView::apiUrl)
+                                .or(() -> Optional.ofNullable(
+                                        cluster.evidence().members().get(name.value())))
+                                .map(url -> new Peers.Peer(name, url, cluster.systemId()))
+                                .stream())
                         .toList(),
-                c.settings().memberTimeout());
+                cluster,
+                c.settings());
         return true;
     }
 

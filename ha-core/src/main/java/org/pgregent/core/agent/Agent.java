@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.ClusterReader;
 import org.pgregent.core.cluster.MemberFields;
@@ -16,14 +17,18 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
+import org.pgregent.core.port.Postgres;
 import org.pgregent.core.rules.RuleBook;
 import org.pgregent.dcs.spi.Watch;
 import org.slf4j.Logger;
@@ -70,6 +75,7 @@ public final class Agent implements AutoCloseable {
     private final GuardKeeper guard;
     private final ActionExecutor executor;
     private final MembershipRecord membershipRecord;
+    private final EvidenceKeeper evidence;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
     private volatile boolean shutdownRequested;
@@ -109,6 +115,7 @@ public final class Agent implements AutoCloseable {
         this.requests = new PendingRequests(ports.waker());
         PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
         this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base());
+        this.evidence = new EvidenceKeeper(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
                 () -> this.local,
                 ports.postgres(),
@@ -129,7 +136,8 @@ public final class Agent implements AutoCloseable {
                         .map(DynamicConfig::new)
                         .flatMap(StandbyCluster::of)
                         .isPresent()
-                && membershipRecord.read().here().isEmpty();
+                && membershipRecord.read().here().isEmpty()
+                && !wasPrimary(ports.postgres());
         this.config = new DynamicConfig(local.cachedConfig()
                 .filter(saved -> !isCopyOfSource)
                 .or(local::bootstrapConfig)
@@ -142,6 +150,15 @@ public final class Agent implements AutoCloseable {
         });
         ports.postgres().onExit(ports.waker());
         ports.postgres().onStall(ports.waker());
+    }
+
+    /** A cluster that began as a standby cluster may have been promoted since, with its bootstrap section unchanged. */
+    private static boolean wasPrimary(Postgres postgres) {
+        PostgresView pg = postgres.observe(Duration.ofSeconds(3));
+        return pg.isPrimary()
+                || !pg.standbySignal()
+                        && !postgres.isCopied()
+                        && pg.control().filter(Control::wasPrimary).isPresent();
     }
 
     public StatusBoard statusBoard() {
@@ -211,9 +228,10 @@ public final class Agent implements AutoCloseable {
                 failsafe.cycleTimeLimit(settings.ttl(), budget.isSlow())
                         .filter(limit -> failsafe.right().exists() || limit.compareTo(byLease) < 0)
                         .orElse(byLease));
-        ClusterView cluster = clusterAtPeerQuery.orElseGet(this::renewAndRead);
-        readSettings(cluster);
+        ClusterView keys = clusterAtPeerQuery.orElseGet(this::renewAndRead);
+        readSettings(keys);
         NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()), true);
+        ClusterView cluster = evidence.correct(keys, node);
         lastSeenWritable = node.mayBeWritable();
         runCallbacks(cluster, node);
         Now now = new Now(
@@ -240,7 +258,7 @@ public final class Agent implements AutoCloseable {
         boolean awaitsAnswers = decision.action() instanceof Action.Wait
                 && clusterAtPeerQuery.isPresent()
                 && node.peers().pending();
-        clusterAtPeerQuery = queriesPeers || awaitsAnswers ? Optional.of(cluster) : Optional.empty();
+        clusterAtPeerQuery = queriesPeers || awaitsAnswers ? Optional.of(keys) : Optional.empty();
         // Skip the member key update if the current lease expires before the guard's deadline. The key would vanish
         // while PostgreSQL may still accept writes, and other members wait for an unresponsive primary only while its
         // member key exists.
@@ -441,12 +459,23 @@ public final class Agent implements AutoCloseable {
                 cluster,
                 node.with(refusesToRun ? tags.withNoFailover() : tags, node.postgres()),
                 leads(decision, done) ? announcedRole(decision, node) : Optional.empty(),
-                decision.memory().slots().ready(),
+                ownFields(decision.memory()),
                 decision.memory().restart().planned(),
                 settings.paused(),
                 lease.lease(),
                 settings.loopWait(),
                 budget.nextTimeout());
+    }
+
+    private static Map<String, Object> ownFields(Memory memory) {
+        Map<String, Object> fields = new TreeMap<>();
+        if (!memory.slots().ready().isEmpty()) {
+            fields.put(MemberView.READY_SLOTS, memory.slots().ready());
+        }
+        if (memory.recovery().keepsCommits()) {
+            fields.put(MemberView.KEEPS_COMMITS, true);
+        }
+        return fields;
     }
 
     private Duration delayAfterSuccess(Decision decision) {
@@ -466,11 +495,14 @@ public final class Agent implements AutoCloseable {
                 : decision.revisitIn();
     }
 
-    /** Stops the guard when the agent exits, unless PostgreSQL may be writable and the cluster is not paused. */
+    /**
+     * Stops the guard when the agent exits, unless PostgreSQL may be writable. In maintenance mode a primary keeps running,
+     * but a promotion must not complete without an agent, because the operator does not know of that primary.
+     */
     private void prepareExit() {
         LOG.info("{}", executor.exitStatus().orElseThrow().message());
-        boolean writable = readNode(Duration.ofSeconds(3)).mayBeWritable();
-        if (!writable || settings.paused()) {
+        NodeView node = readNode(Duration.ofSeconds(3));
+        if (!node.mayBeWritable() || settings.paused() && !node.isBecomingPrimary()) {
             ports.guard().disarm(Duration.ofSeconds(1));
             ports.guard().quit(Duration.ofSeconds(2));
         }

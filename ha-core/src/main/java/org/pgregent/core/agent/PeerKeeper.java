@@ -1,10 +1,13 @@
 package org.pgregent.core.agent;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Peers;
 
@@ -19,6 +22,7 @@ final class PeerKeeper {
     private PeerAnswers answers = PeerAnswers.NONE;
     private long round;
     private Duration timeout = Duration.ZERO;
+    private boolean timedOut;
 
     PeerKeeper(Peers peers, Clock clock, Runnable waker) {
         this.peers = peers;
@@ -27,20 +31,44 @@ final class PeerKeeper {
     }
 
     synchronized PeerAnswers view() {
-        boolean timedOut = answers.queriedNanos()
+        boolean lost = answers.queriedNanos()
                 .map(t -> clock.monotonicNanos() - t > timeout.multipliedBy(4).toNanos())
                 .orElse(false);
-        return answers.pending() && timedOut ? new PeerAnswers(answers.queriedNanos(), false, List.of()) : answers;
+        return answers.pending() && lost ? new PeerAnswers(answers.queriedNanos(), false, List.of()) : answers;
     }
 
-    void query(List<Peers.Peer> members, Duration within) {
+    void query(List<Peers.Peer> members, ClusterView cluster, Settings settings) {
         long queryRound;
+        Duration within;
         synchronized (this) {
+            within = nextTimeout(cluster, settings);
             queryRound = ++round;
             timeout = within;
             answers = new PeerAnswers(Optional.of(clock.monotonicNanos()), true, List.of());
         }
         peers.query(members, within, responses -> answered(queryRound, responses));
+    }
+
+    /**
+     * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake can
+     * take longer than the usual timeout, and each new attempt would begin with another one.
+     */
+    private Duration nextTimeout(ClusterView cluster, Settings settings) {
+        boolean missed = timedOut
+                && answers.queriedNanos()
+                        .filter(at ->
+                                clock.monotonicNanos() - at < settings.ttl().toNanos())
+                        .isPresent()
+                && answers.answers().stream()
+                        .anyMatch(answer -> !answer.reachable()
+                                && !answer.down()
+                                && cluster.member(answer.name())
+                                        .filter(member -> member.isRunning() && !member.reportsPrimary())
+                                        .isPresent());
+        Duration first = settings.memberTimeout();
+        Duration limit = Collections.max(
+                List.of(first.multipliedBy(2), settings.retryTimeout().dividedBy(2)));
+        return missed ? Collections.min(List.of(timeout.multipliedBy(2), limit)) : first;
     }
 
     private void answered(long queryRound, List<PeerAnswer> responses) {
@@ -51,6 +79,7 @@ final class PeerKeeper {
             // A response's age counts from the start of the query, so allow for the query's duration. Cap that at the
             // timeout, because a longer duration means that this process was suspended.
             long took = Math.min(clock.monotonicNanos() - answers.queriedNanos().orElseThrow(), timeout.toNanos());
+            timedOut = took >= timeout.toNanos() * 9 / 10;
             Duration maxAge = DECISION_TIME.plusNanos(Math.max(took, DECISION_TIME.toNanos()));
             answers = new PeerAnswers(answers.queriedNanos(), false, responses, maxAge);
         }

@@ -12,6 +12,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Postgres.StopMode;
@@ -147,13 +148,23 @@ final class PostgresTasks {
                 }
             });
         } else if (task instanceof Action.StartReplica start) {
-            return work(() -> postgres.startReplica(pg, start.upstream(), settings.replicaStartTimeout()));
+            Duration timeout = settings.replicaStartTimeout();
+            return work(
+                    start.timeline().isPresent()
+                            ? () -> postgres.startReplica(
+                                    pg, start.upstream(), start.timeline().get(), timeout)
+                            : () -> postgres.startReplica(pg, start.upstream(), timeout));
         } else if (task instanceof Action.Follow follow) {
             return work(() -> postgres.follow(pg, follow.upstream(), Duration.ofMinutes(1)));
         } else if (task instanceof Action.ApplyConfiguration) {
             return work(() -> postgres.applyConfiguration(pg, settings.retryTimeout()));
         } else if (task instanceof Action.CheckDivergence compare) {
             return () -> Optional.of(postgres.compareWith(pg, compare.leader(), QUERY));
+        } else if (task instanceof Action.CheckCommits check) {
+            return () -> Optional.of(
+                    postgres.hasCommitsBeyond(pg, check.leader(), check.kept(), UNLIMITED)
+                            ? Divergence.DIVERGED
+                            : Divergence.NONE);
         } else if (task instanceof Action.ProbeUpstream probe) {
             return work(() -> postgres.requireReachable(pg, probe.upstream(), QUERY));
         } else if (task instanceof Action.FetchSlots fetch) {

@@ -15,6 +15,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.HistoryEntry;
@@ -35,6 +36,7 @@ public final class ClusterLayout {
     public static final String CONTRACT_VERSION = "4.1.5";
 
     private static final String NO_DRAIN = "regent_no_drain";
+    private static final String ACCEPT_LOSS = "regent_accept_data_loss";
 
     private final String base;
 
@@ -85,6 +87,11 @@ public final class ClusterLayout {
         return base + "/regent_drain";
     }
 
+    /** A pgregent-specific key with the time, in milliseconds, at which an operator last removed this cluster. */
+    public String removed() {
+        return base + "/regent_removed";
+    }
+
     public String member(NodeName name) {
         return base + "/members/" + name.value();
     }
@@ -126,7 +133,12 @@ public final class ClusterLayout {
                 unchanged.test(history())
                         ? previous.history()
                         : snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
-                snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))));
+                snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))),
+                snapshot.get(removed())
+                        .filter(e -> e.text().matches("[0-9]{1,18}"))
+                        .map(e -> Evidence.ofRemoval(Long.parseLong(e.text())))
+                        .orElse(Evidence.NONE),
+                false);
     }
 
     private static Optional<Versioned<String>> text(DcsSnapshot snapshot, String key) {
@@ -215,7 +227,8 @@ public final class ClusterLayout {
                     text(fields.get(), "leader"),
                     text(fields.get(), "member"),
                     text(fields.get(), "scheduled_at"),
-                    !fields.get().containsKey(NO_DRAIN));
+                    !fields.get().containsKey(NO_DRAIN),
+                    fields.get().containsKey(ACCEPT_LOSS));
         }
         int colon = text.indexOf(':');
         return colon < 0 || text.startsWith("{") || text.startsWith("[") || text.startsWith("\"")
@@ -239,6 +252,9 @@ public final class ClusterLayout {
         request.scheduledAt().ifPresent(at -> fields.put("scheduled_at", at));
         if (!request.drain()) {
             fields.put(NO_DRAIN, "true");
+        }
+        if (request.acceptsLoss()) {
+            fields.put(ACCEPT_LOSS, "true");
         }
         return Json.write(fields);
     }

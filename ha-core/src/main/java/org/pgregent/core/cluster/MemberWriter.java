@@ -2,7 +2,6 @@ package org.pgregent.core.cluster;
 
 import java.time.Duration;
 import java.util.LinkedHashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
@@ -47,7 +46,7 @@ public final class MemberWriter {
             ClusterView cluster,
             NodeView node,
             Optional<Role> leadsAs,
-            List<String> readySlots,
+            Map<String, Object> ownFields,
             Optional<RestartPlan> plannedRestart,
             boolean paused,
             Optional<Lease> lease,
@@ -58,9 +57,7 @@ public final class MemberWriter {
         }
         Map<String, Object> current = fields.of(node, leadsAs, plannedRestart, paused);
         cluster.outsideUpstream(node).ifPresent(u -> current.put(MemberView.OUTSIDE, u.host() + ":" + u.port()));
-        if (!readySlots.isEmpty()) {
-            current.put(MemberView.READY_SLOTS, readySlots);
-        }
+        current.putAll(ownFields);
         Optional<String> leaseId = lease.map(Lease::id);
         boolean readBefore = cluster.readNanos() - writtenNanos < 0;
         // Check that the member key still holds this agent's last write, because a delayed earlier write may have

@@ -10,7 +10,9 @@ import java.util.Optional;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.HistoryEntry;
+import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SlotPlan;
@@ -54,8 +56,8 @@ public sealed interface Action {
     record KeepLeadership(boolean armGuard, Optional<StatusUpdate> status, Optional<HistoryUpdate> history)
             implements Action {}
 
-    /** Reserves in the /status key the timeline that this node's promotion will begin. */
-    record RecordTimeline(Timeline next, Optional<String> seenStatusVersion) implements Action {}
+    /** Reserves in the /status key the timeline that this node's promotion will begin, and writes the floors. */
+    record RecordTimeline(Timeline next, Floors floors, Optional<String> seenStatusVersion) implements Action {}
 
     /** Writes the last WAL position, if given, to /status. Deletes the leader key even if that write fails. */
     record ReleaseLeadership(Optional<Lsn> optime) implements Action {}
@@ -140,6 +142,7 @@ public sealed interface Action {
                 entry(PrePromote.class, TaskKind.PRE_PROMOTE),
                 entry(Promote.class, TaskKind.PROMOTE),
                 entry(CheckDivergence.class, TaskKind.CHECK_DIVERGENCE),
+                entry(CheckCommits.class, TaskKind.CHECK_COMMITS),
                 entry(ProbeUpstream.class, TaskKind.PROBE_UPSTREAM),
                 entry(Rewind.class, TaskKind.REWIND),
                 entry(Checkpoint.class, TaskKind.CHECKPOINT),
@@ -183,7 +186,12 @@ public sealed interface Action {
 
     record StartPrimary() implements Task {}
 
-    record StartReplica(Optional<Upstream> upstream) implements Task {}
+    /** Starts a standby. With a {@code timeline}, it does not follow a later one until its next start. */
+    record StartReplica(Optional<Upstream> upstream, Optional<Timeline> timeline) implements Task {
+        public StartReplica(Optional<Upstream> upstream) {
+            this(upstream, Optional.empty());
+        }
+    }
 
     /** Restarts the primary. {@code timeout} limits the wait for it to start again; empty for the default. */
     record RestartPrimary(Optional<Duration> timeout) implements Task {}
@@ -209,6 +217,9 @@ public sealed interface Action {
     record Promote(Optional<Lsn> lastKnownPosition, Timeline next) implements Task {}
 
     record CheckDivergence(Upstream leader) implements Task {}
+
+    /** Looks for commits that should have survived, in the WAL that the leader lacks. The result is DIVERGED if it finds any. */
+    record CheckCommits(Upstream leader, KeptCommits kept) implements Task {}
 
     /** Tests the connection to the given server. The task fails if PostgreSQL does not respond there. */
     record ProbeUpstream(Upstream upstream) implements Task {}

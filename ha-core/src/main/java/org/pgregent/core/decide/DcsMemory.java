@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
+import org.pgregent.core.model.Floors.Floor;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SystemId;
@@ -102,7 +103,9 @@ public record DcsMemory(
                 && system.isPresent()
                 && !s.cluster().systemId().equals(system);
         return Stream.concat(
-                        Stream.of(s.cluster().highestReservedTimeline()),
+                        Stream.of(
+                                s.cluster().highestReservedTimeline(),
+                                s.cluster().evidence().floors().last().map(Floor::timeline)),
                         s.cluster().members().stream().map(MemberView::timeline))
                 .flatMap(Optional::stream)
                 .mapToLong(Timeline::number)

@@ -28,6 +28,10 @@ public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Lo
         return new FencingMemory(true, forAnOutage || outageStopped, guardTried, failsafe);
     }
 
+    public FencingMemory reprieved() {
+        return new FencingMemory(false, outageStopped, guardTried, failsafe);
+    }
+
     public FencingMemory triedGuardAt(long nanos) {
         return new FencingMemory(mustStop, outageStopped, Optional.of(nanos), failsafe);
     }

@@ -15,8 +15,8 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
 
     static final HandoverMemory NONE = new HandoverMemory(Optional.empty(), Optional.empty(), Optional.empty());
 
-    /** A request in the /failover key, with the time when this node first saw it and the leader at that time. */
-    public record SeenRequest(String version, long sinceNanos, Optional<NodeName> leader) {}
+    /** A request in the /failover key, with the time when this node first saw it and the leader at that time. {@code withoutLeader}: this node had seen before that there was none. */
+    public record SeenRequest(String version, long sinceNanos, Optional<NodeName> leader, boolean withoutLeader) {}
 
     /**
      * The leader's progress since the current phase began. {@code version} is that of the /failover key, or empty for a
@@ -58,7 +58,9 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<Progress> p
                         .orElseGet(() -> new SeenRequest(
                                 v,
                                 s.now().monotonicNanos(),
-                                s.cluster().leader().map(LeaderView::name)))),
+                                s.cluster().leader().map(LeaderView::name),
+                                s.nobodyLeads()
+                                        && s.memory().dcs().leaderlessSince().isPresent()))),
                 progress.filter(p -> !finished),
                 doneNanos.filter(at -> !runsAgain));
     }

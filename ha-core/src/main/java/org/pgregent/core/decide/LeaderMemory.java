@@ -1,11 +1,13 @@
 package org.pgregent.core.decide;
 
+import java.time.Duration;
 import java.util.Collections;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.Now;
 
 /**
  * The leadership state that is kept between HA cycles.
@@ -14,6 +16,7 @@ import org.pgregent.core.model.MemberView;
  * @param everLed whether this agent has been leader; reset when the DCS loses its data or the ttl changes
  * @param justRenewed whether the last action was a lease renewal, so that the other HA rules have priority now
  * @param brokenSince since when this node has been leader while its PostgreSQL is down or unresponsive
+ * @param stuckAt the primary's flush position, if a process was waiting for a write of WAL in the last HA cycle
  * @param letsLeaseExpire PostgreSQL neither responds nor exits, so the lease is left to expire to allow a failover
  * @param slotsSeen for each member's replication slot, when the leader last saw that member
  */
@@ -24,12 +27,21 @@ public record LeaderMemory(
         boolean justRenewed,
         Optional<Long> brokenSince,
         Lsn highestStandbyLsn,
+        Optional<Lsn> stuckAt,
         boolean letsLeaseExpire,
         SortedMap<String, Long> slotsSeen)
         implements Memory.Part {
 
     static final LeaderMemory NONE = new LeaderMemory(
-            Optional.empty(), false, Optional.empty(), false, Optional.empty(), Lsn.ZERO, false, new TreeMap<>());
+            Optional.empty(),
+            false,
+            Optional.empty(),
+            false,
+            Optional.empty(),
+            Lsn.ZERO,
+            Optional.empty(),
+            false,
+            new TreeMap<>());
 
     public LeaderMemory {
         slotsSeen = Collections.unmodifiableSortedMap(new TreeMap<>(slotsSeen));
@@ -50,8 +62,15 @@ public record LeaderMemory(
                 || !s.cluster().reachable()
                         && brokenSince.isPresent()
                         && !s.postgres().runsAsPrimary();
-        boolean broken = leads && s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader();
-        boolean unresponsive = s.postgres().role().isEmpty() && !s.postgres().isStopped();
+        Optional<Lsn> waitingAt = s.postgres()
+                .wal()
+                .written()
+                .filter(any -> s.postgres().wal().disk().writersWait());
+        // A primary whose disk hangs still answers queries. One whose disk is slow flushes some WAL now and then.
+        boolean stuck = waitingAt.isPresent() && waitingAt.equals(stuckAt);
+        boolean broken = leads && (stuck || s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader());
+        boolean unresponsive =
+                stuck || s.postgres().role().isEmpty() && !s.postgres().isStopped();
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),
                 everLed || s.iLead(),
@@ -59,6 +78,7 @@ public record LeaderMemory(
                 justRenewed,
                 broken ? brokenSince.or(() -> Optional.of(s.now().monotonicNanos())) : Optional.empty(),
                 furthest,
+                waitingAt,
                 letsLeaseExpire && unresponsive && !s.paused(),
                 !s.cluster().reachable() ? slotsSeen : s.iLead() ? slotsSeen(s) : new TreeMap<>());
     }
@@ -87,6 +107,11 @@ public record LeaderMemory(
         return seen;
     }
 
+    /** Returns for how long this primary has been unable to write WAL although it answers queries. */
+    public Optional<Duration> stuckFor(Now now) {
+        return brokenSince.filter(any -> stuckAt.isPresent()).map(now::since);
+    }
+
     /** Resets the leadership state, as if this agent had just started and found PostgreSQL already running. */
     public LeaderMemory neverLed() {
         return notLedYet(Optional.empty());
@@ -105,6 +130,7 @@ public record LeaderMemory(
                 justRenewed,
                 brokenSince,
                 highestStandbyLsn,
+                stuckAt,
                 letsLeaseExpire,
                 slotsSeen);
     }
@@ -117,17 +143,18 @@ public record LeaderMemory(
                 justRenewed,
                 brokenSince,
                 highestStandbyLsn,
+                stuckAt,
                 letsLeaseExpire,
                 slotsSeen);
     }
 
     LeaderMemory justRenewed(boolean kept) {
         return new LeaderMemory(
-                lease, everLed, lastRenewal, kept, brokenSince, highestStandbyLsn, letsLeaseExpire, slotsSeen);
+                lease, everLed, lastRenewal, kept, brokenSince, highestStandbyLsn, stuckAt, letsLeaseExpire, slotsSeen);
     }
 
     public LeaderMemory lettingLeaseExpire() {
         return new LeaderMemory(
-                lease, everLed, lastRenewal, justRenewed, brokenSince, highestStandbyLsn, true, slotsSeen);
+                lease, everLed, lastRenewal, justRenewed, brokenSince, highestStandbyLsn, stuckAt, true, slotsSeen);
     }
 }

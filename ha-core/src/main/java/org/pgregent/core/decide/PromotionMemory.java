@@ -1,10 +1,10 @@
 package org.pgregent.core.decide;
 
 import java.util.Optional;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 
 /**
  * The progress of this node's promotion since it acquired the leader key.
@@ -22,23 +22,9 @@ public record PromotionMemory(
     /**
      * The WAL position with which this node passed the check before promotion. If PostgreSQL exits, the promotion is
      * retried once with this position, because a restarted standby reports too low an LSN until it has replayed its
-     * WAL. {@code walEnd} is empty if an operator chose this node regardless of its LSN.
+     * WAL.
      */
     public record Check(Optional<WalEnd> walEnd, boolean secondAttempt) {}
-
-    public record WalEnd(Timeline timeline, Lsn position) {
-
-        public static Optional<WalEnd> of(Optional<Timeline> timeline, Optional<Lsn> position) {
-            return timeline.flatMap(known -> position.map(at -> new WalEnd(known, at)));
-        }
-
-        /** Compares timelines first, because a former primary may have a higher LSN than the node that replaced it. */
-        public boolean isAheadOf(WalEnd other) {
-            return timeline.equals(other.timeline)
-                    ? position.isAfter(other.position)
-                    : other.timeline.isBefore(timeline);
-        }
-    }
 
     PromotionMemory updated(Situation s) {
         if (s.cluster().reachable() && !s.iLead() || s.isInLeadersRole()) {

@@ -1,8 +1,11 @@
 package org.pgregent.core.decide;
 
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 
@@ -12,16 +15,23 @@ import org.pgregent.core.model.Versioned;
  * @param noRaceUntil until when this node stays out of elections, because it gave up leadership
  * @param acquiredForRequest the version of the /failover request for which this node acquired the leader key
  * @param followed the node that PostgreSQL was following when this agent started; relevant until a leader is seen
+ * @param elected whether this agent has acquired the leader key, or has had the leader's role, since another node led.
+ *     A key that names this node otherwise is from before a restart of the agent, or from a snapshot of the DCS
+ * @param asked the last status query of the leader and of each known member without a member key
  */
 public record RaceMemory(
         Optional<Long> noRaceUntil,
         Optional<String> acquiredForRequest,
         Optional<Received> received,
-        Optional<NodeName> followed)
+        Optional<NodeName> followed,
+        boolean elected,
+        Map<NodeName, Asked> asked)
         implements Memory.Part {
 
     static final RaceMemory NONE =
-            new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
+            new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false, Map.of());
+
+    public record Asked(long nanos, boolean silent) {}
 
     /** This node's latest WAL position, and when it was first seen. */
     public record Received(Lsn position, long sinceNanos) {}
@@ -39,7 +49,26 @@ public record RaceMemory(
                                 .position()
                                 .map(at -> new Received(at, s.now().monotonicNanos()))
                         : received,
-                followed.or(() -> followedAtFirst(s)));
+                followed.or(() -> followedAtFirst(s)),
+                elected && !s.anotherLeads() || s.iLead() && s.isInLeadersRole(),
+                asked(s));
+    }
+
+    private Map<NodeName, Asked> asked(Situation s) {
+        Map<NodeName, Asked> next = new TreeMap<>(asked);
+        PeerAnswers peers = s.node().peers();
+        peers.answers()
+                .forEach(answer -> next.put(
+                        answer.name(),
+                        new Asked(peers.queriedNanos().orElseThrow(), !answer.reachable() && !answer.down())));
+        next.keySet()
+                .removeIf(name -> s.cluster().member(name).isPresent()
+                        && (!s.cluster().isLeader(name) || s.postgres().isStreaming()));
+        return next;
+    }
+
+    RaceMemory elected(boolean is) {
+        return new RaceMemory(noRaceUntil, acquiredForRequest, received, followed, is, asked);
     }
 
     boolean hasNewPosition(Situation s) {
@@ -58,10 +87,10 @@ public record RaceMemory(
     }
 
     public RaceMemory noRaceUntil(long nanos) {
-        return new RaceMemory(Optional.of(nanos), acquiredForRequest, received, followed);
+        return new RaceMemory(Optional.of(nanos), acquiredForRequest, received, followed, elected, asked);
     }
 
     public RaceMemory acquiredForRequest(Optional<String> version) {
-        return new RaceMemory(noRaceUntil, version, received, followed);
+        return new RaceMemory(noRaceUntil, version, received, followed, elected, asked);
     }
 }

@@ -19,9 +19,24 @@ public record RecoveryMemory(
 
     public record ComparedLeader(NodeName leader, Optional<Timeline> timeline) {}
 
-    /** The result of a divergence check. {@code restarted}: the standby was restarted since, to make it stream. */
+    /**
+     * The result of a divergence check.
+     *
+     * @param restarted whether the standby was restarted since, to make it stream
+     * @param hasCommits whether the diverged WAL has commits that should have survived; empty until that is checked
+     */
     public record DivergenceResult(
-            ComparedLeader comparedLeader, Divergence divergence, long sinceNanos, boolean restarted) {}
+            ComparedLeader comparedLeader,
+            Divergence divergence,
+            long sinceNanos,
+            boolean restarted,
+            Optional<Boolean> hasCommits) {
+
+        public DivergenceResult(
+                ComparedLeader comparedLeader, Divergence divergence, long sinceNanos, boolean restarted) {
+            this(comparedLeader, divergence, sinceNanos, restarted, Optional.empty());
+        }
+    }
 
     RecoveryMemory updated(Situation s) {
         // Discard a "not diverged" result if the standby has since replayed more WAL from the archive, because that WAL
@@ -33,7 +48,8 @@ public record RecoveryMemory(
         boolean promoted = standbySignal && !s.postgres().standbySignal();
         RecoveryMemory next = new RecoveryMemory(
                 comparing.filter(leader -> !promoted),
-                verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE),
+                verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE)
+                        .filter(v -> !keepsCommits() || !s.postgres().isStreaming() && s.hasData() && !promoted),
                 s.postgres().standbySignal());
         return s.justFinished().map(task -> next.after(task, s)).orElse(next);
     }
@@ -46,6 +62,13 @@ public record RecoveryMemory(
                 comparing(Optional.empty()).with(comparing.flatMap(leader -> task.divergence()
                         .filter(d -> d != Divergence.UNKNOWN)
                         .map(d -> new DivergenceResult(leader, d, now, false))));
+            case CHECK_COMMITS ->
+                with(verdict.map(v -> new DivergenceResult(
+                        v.comparedLeader(),
+                        v.divergence(),
+                        v.sinceNanos(),
+                        v.restarted(),
+                        task.divergence().map(found -> found != Divergence.NONE))));
             case REWIND ->
                 done
                         ? with(verdict.map(v -> new DivergenceResult(v.comparedLeader(), Divergence.NONE, now, false)))
@@ -64,6 +87,11 @@ public record RecoveryMemory(
 
     public RecoveryMemory comparing(Optional<ComparedLeader> leader) {
         return new RecoveryMemory(leader, verdict, standbySignal);
+    }
+
+    /** Whether this node keeps its data, because it has commits that should have survived and that the leader lacks. */
+    public boolean keepsCommits() {
+        return verdict.flatMap(DivergenceResult::hasCommits).orElse(false);
     }
 
     public RecoveryMemory restarted() {

@@ -6,6 +6,8 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.Floors.Floor;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.LogicalSlots;
@@ -15,6 +17,7 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
@@ -25,13 +28,14 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.model.WriteRight;
 
 /** The inputs of one HA cycle's decision, with the predicates and helper methods that the HA rules use. */
 public record Situation(ClusterView cluster, NodeView node, Settings settings, Now now, Memory memory) {
 
-    private static final Set<TaskKind> REPAIRS =
-            Set.of(TaskKind.REWIND, TaskKind.REMOVE_DATA, TaskKind.CLONE, TaskKind.REINITIALIZE);
+    private static final Set<TaskKind> REPAIRS = Set.of(
+            TaskKind.CHECK_COMMITS, TaskKind.REWIND, TaskKind.REMOVE_DATA, TaskKind.CLONE, TaskKind.REINITIALIZE);
 
     // --- Leadership ------------------------------------------------------------------------------------------------
 
@@ -175,9 +179,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return LogicalSlots.of(cluster, settings);
     }
 
-    public Optional<PromotionMemory.WalEnd> walEnd() {
-        return PromotionMemory.WalEnd.of(
-                postgres().wal().timeline(), postgres().wal().position());
+    public Optional<WalEnd> walEnd() {
+        return WalEnd.of(postgres().wal().timeline(), postgres().wal().position());
     }
 
     public boolean paused() {
@@ -396,6 +399,19 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .orElse(false);
     }
 
+    /** Whether an operator requested a failover to this node, even if another node has commits that it lacks. */
+    public boolean isForcedCandidate() {
+        return isFailoverCandidate() && dueRequest().orElseThrow().value().acceptsLoss();
+    }
+
+    /** Whether the request was made when there was no leader. The operator has then vouched that the former one is down. */
+    public boolean wasRequestedWithoutLeader() {
+        return memory.handover()
+                .request()
+                .filter(HandoverMemory.SeenRequest::withoutLeader)
+                .isPresent();
+    }
+
     /** Whether this node is the requested candidate, or acquired the leader key for the pending request. */
     public boolean leadsByRequest() {
         return isRequestedCandidate()
@@ -435,6 +451,44 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     public Optional<Decision> then(Action action, String because, Memory next) {
         return decide(action, because, next, Duration.ZERO);
+    }
+
+    public Optional<Decision> releaseKey(String because) {
+        return releaseKey(Optional.empty(), because, memory);
+    }
+
+    /** Releases the leader key after publishing the given position, if that is possible. */
+    public Optional<Decision> releaseKey(Optional<Lsn> position, String because, Memory next) {
+        Optional<Lsn> published = cluster.floors().flatMap(Floors::last).map(Floor::written);
+        // A node whose disk was restored must not lower the position with which the candidates are compared.
+        Optional<Lsn> higher =
+                position.filter(own -> published.filter(own::isBefore).isEmpty());
+        return release(new Action.ReleaseLeadership(higher), false, because, next);
+    }
+
+    /**
+     * Releases the leader key after publishing the shutdown checkpoint. The postmaster may still be sending and archiving
+     * WAL, but writes none.
+     */
+    public Optional<Decision> releaseKeyAfter(Control shutdown, String because, Memory next) {
+        return release(
+                new Action.ReleaseAtPosition(
+                        shutdown.checkpoint(), cluster.status().map(Versioned::version)),
+                shutdown.state().equals("shut down"),
+                because,
+                next);
+    }
+
+    /** Every release passes here. Another node may be promoted at once, so PostgreSQL must be unable to accept writes. */
+    private Optional<Decision> release(Action action, boolean shutDown, String because, Memory next) {
+        boolean writable = node.isBecomingPrimary() || !shutDown && !systemIdMismatch() && node.mayBeWritable();
+        if (!writable) {
+            return then(action, because, next.with(next.race().elected(false)));
+        }
+        String first = "PostgreSQL may accept writes, and must stop before the leader key is released";
+        return node.isRunning(TaskKind.STOP) || paused()
+                ? waitBecause(first, Duration.ofSeconds(1))
+                : start(new Action.StopPostgres(true), first + lastFailure(TaskKind.STOP));
     }
 
     public Optional<Decision> waitBecause(String because) {
@@ -483,6 +537,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         Memory last = next.leader().justRenewed() == justRenewed
                 ? next
                 : next.with(next.leader().justRenewed(justRenewed));
+        if (action instanceof Action.AcquireLeadership) {
+            last = last.with(last.race().elected(true));
+        }
         return Optional.of(new Decision(action, because, last, SleepCalculator.sleep(this, action, next, atMost), ""));
     }
 }

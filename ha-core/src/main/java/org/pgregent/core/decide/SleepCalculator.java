@@ -1,6 +1,7 @@
 package org.pgregent.core.decide;
 
 import java.time.Duration;
+import org.pgregent.core.model.TaskKind;
 
 final class SleepCalculator {
 
@@ -18,14 +19,16 @@ final class SleepCalculator {
         long now = s.now().monotonicNanos();
         // The members' answers wake the HA loop. A cycle before they have arrived would only delay their evaluation.
         Duration sleep = shorter(action instanceof Action.ProbeMembers ? AFTER_QUERY : atMost, s.longestSleep());
-        if (s.iLead()) {
+        if (s.iLead() && !next.leader().letsLeaseExpire()) {
             long renewed = s.lease().error().isPresent()
                     ? next.leader().lastRenewal().orElse(now)
                     : s.lease().renewedNanos().orElseThrow();
             sleep = shorter(sleep, s.now().until(renewed + s.longestSleep().toNanos()));
         }
-        // In maintenance mode a primary outlives its right to write, after which there is nothing to wake up for.
-        boolean outlived = s.paused() && s.writeRight().isOverAt(now);
+        // In maintenance mode a primary outlives its right to write, and so does one that cannot be stopped. There is
+        // then nothing to wake up for.
+        boolean outlived = (s.paused() || s.node().isRunning(TaskKind.STOP))
+                && s.writeRight().isOverAt(now);
         if (s.node().mayBeWritable() && s.writeRight().exists() && !outlived) {
             sleep = shorter(sleep, s.writeRight().leftAt(now));
         }

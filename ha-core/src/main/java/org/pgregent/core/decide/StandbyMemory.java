@@ -4,6 +4,7 @@ import java.util.Optional;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.model.WalEnd;
 
 /**
  * The reasons why this node should temporarily not be a synchronous standby.
@@ -12,8 +13,7 @@ import org.pgregent.core.model.TaskKind;
  * @param cloneRunsSince since when PostgreSQL has been running on a new clone that has not caught up yet
  * @param goal the leader's WAL position that a new clone must reach to have all commits that this node ever confirmed
  */
-public record StandbyMemory(
-        Optional<Long> leavingSince, Optional<Long> cloneRunsSince, Optional<PromotionMemory.WalEnd> goal)
+public record StandbyMemory(Optional<Long> leavingSince, Optional<Long> cloneRunsSince, Optional<WalEnd> goal)
         implements Memory.Part {
 
     static final StandbyMemory NONE = new StandbyMemory(Optional.empty(), Optional.empty(), Optional.empty());
@@ -35,13 +35,13 @@ public record StandbyMemory(
                 since.flatMap(at -> goal.or(() -> leaderWalEnd(s, at))));
     }
 
-    private static Optional<PromotionMemory.WalEnd> leaderWalEnd(Situation s, long queriedAfter) {
+    private static Optional<WalEnd> leaderWalEnd(Situation s, long queriedAfter) {
         Optional<NodeName> leader = s.leaderMember().map(MemberView::name);
         return s.node().peers().answers().stream()
                 .filter(answer -> answer.writable() && leader.equals(Optional.of(answer.name())))
                 .findFirst()
                 .filter(answer -> s.node().peers().areFresh(queriedAfter, s.now()))
-                .flatMap(answer -> PromotionMemory.WalEnd.of(answer.timeline(), answer.position()));
+                .flatMap(answer -> WalEnd.of(answer.timeline(), answer.position()));
     }
 
     /** Whether this node must not be a synchronous standby. It then publishes nosync, which Patroni obeys too. */

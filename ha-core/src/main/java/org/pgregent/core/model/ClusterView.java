@@ -5,10 +5,13 @@ import static java.util.Objects.requireNonNull;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Stream;
+import org.pgregent.core.model.Floors.Floor;
+import org.pgregent.core.model.PostgresView.HistoryLine;
 
 /**
  * A snapshot of the cluster's keys in the DCS.
@@ -16,6 +19,8 @@ import java.util.stream.Stream;
  * @param reachable false if the DCS did not respond; the other fields are then from the last successful read
  * @param readNanos the time just before the read was sent, so the data is at least that recent
  * @param initialize the system identifier, or an empty string while a node bootstraps the cluster
+ * @param evidence what this node knows beyond the keys
+ * @param outdated whether the evidence shows that the DCS has returned to an earlier state; see {@link #correctedBy}
  */
 public record ClusterView(
         boolean reachable,
@@ -30,7 +35,9 @@ public record ClusterView(
         Optional<Versioned<SyncView>> sync,
         Optional<Versioned<FailsafeMap>> failsafe,
         Optional<Versioned<List<HistoryEntry>>> history,
-        Optional<Versioned<DrainKey>> drain) {
+        Optional<Versioned<DrainKey>> drain,
+        Evidence evidence,
+        boolean outdated) {
 
     public static final ClusterView UNKNOWN = new ClusterView(
             false,
@@ -45,7 +52,9 @@ public record ClusterView(
             Optional.empty(),
             Optional.empty(),
             Optional.empty(),
-            Optional.empty());
+            Optional.empty(),
+            Evidence.NONE,
+            false);
 
     public record LeaderView(NodeName name, Optional<String> leaseId, String version) {}
 
@@ -68,7 +77,81 @@ public record ClusterView(
                 sync,
                 failsafe,
                 history,
-                drain);
+                drain,
+                evidence,
+                outdated);
+    }
+
+    /**
+     * Adds this node's evidence. If the DCS has lower floors, it has lost data. The evidence then replaces its /status
+     * key, and its /sync key counts only for a primary, which corrects it, or after this node has written it.
+     */
+    public ClusterView correctedBy(Evidence saved, NodeView node) {
+        boolean lower = floors().filter(saved.floors()::isAheadOf).isPresent();
+        boolean trusted = !lower
+                || node.postgres().isPrimary()
+                || isLeader(node.name()) && activeSync().equals(Optional.of(SyncView.alone(node.name())));
+        return new ClusterView(
+                reachable,
+                readNanos,
+                error,
+                initialize,
+                config,
+                leader,
+                members,
+                lower
+                        ? status.map(key -> new Versioned<>(
+                                key.value()
+                                        .with(
+                                                saved.floors(),
+                                                systemId(),
+                                                saved.floors().last().map(Floor::written)),
+                                key.version()))
+                        : status,
+                failover,
+                trusted ? sync : sync.map(key -> new Versioned<>(SyncView.of(Map.of()), key.version())),
+                failsafe,
+                history,
+                drain,
+                saved,
+                lower);
+    }
+
+    /** Returns the floors, unless the /status key is missing or its last writer does not maintain them. */
+    public Optional<Floors> floors() {
+        return status.flatMap(key -> key.value().floors(systemId()));
+    }
+
+    /** Whether the last leader was Patroni or a standby leader. Whatever their promotions have lost counts as accepted. */
+    public boolean wasLedWithoutFloors() {
+        return optime().isPresent() && floors().isEmpty();
+    }
+
+    /** Returns the WAL that every primary must have in synchronous mode. */
+    public Optional<WalEnd> floor(Settings settings) {
+        // Patroni may have promoted a node that failed before it wrote the /status key.
+        Timeline ours = status.flatMap(key -> key.value().timeline()).orElse(new Timeline(1));
+        return floors().filter(floors -> settings.sync().isOn()
+                        && floors.last()
+                                .flatMap(last -> timeline()
+                                        .filter(last.timeline()::isBefore)
+                                        .filter(ours::isBefore))
+                                .isEmpty())
+                .flatMap(Floors::synchronous);
+    }
+
+    /** Whether the DCS has lost the /status key or its latest value, and with it perhaps the name of the last leader. */
+    public boolean mayHaveLostData() {
+        return status.isEmpty() || outdated;
+    }
+
+    /** Returns the entry of the /history key for the end of this timeline, which a new primary may not have written yet. */
+    public List<HistoryLine> historyOf(Timeline timeline) {
+        return history.stream()
+                .flatMap(key -> key.value().stream())
+                .filter(entry -> entry.timeline().equals(timeline))
+                .map(entry -> new HistoryLine(entry.timeline(), entry.switchPoint(), entry.reason()))
+                .toList();
     }
 
     public Optional<MemberView> member(NodeName name) {
@@ -194,6 +277,12 @@ public record ClusterView(
     }
 
     private Optional<Timeline> recordedTimeline() {
+        Optional<Timeline> known =
+                floors().filter(any -> outdated).flatMap(Floors::last).map(Floor::timeline);
+        return Stream.concat(timelineOfHistory().stream(), known.stream()).max(Comparator.naturalOrder());
+    }
+
+    private Optional<Timeline> timelineOfHistory() {
         return history.map(h -> h.value().isEmpty()
                 ? new Timeline(1)
                 : new Timeline(h.value().get(h.value().size() - 1).timeline().number() + 1));

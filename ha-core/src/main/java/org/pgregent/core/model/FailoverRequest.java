@@ -10,9 +10,14 @@ import java.util.Optional;
  * candidate, any eligible member may take over. The node names are not validated and may not exist.
  *
  * @param drain whether a switchover first waits for the clients' running transactions
+ * @param acceptsLoss whether the candidate of a failover wins even if another node has commits that it lacks
  */
 public record FailoverRequest(
-        Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt, boolean drain) {
+        Optional<String> leader,
+        Optional<String> candidate,
+        Optional<String> scheduledAt,
+        boolean drain,
+        boolean acceptsLoss) {
 
     public static final FailoverRequest NONE =
             new FailoverRequest(Optional.empty(), Optional.empty(), Optional.empty());
@@ -24,7 +29,11 @@ public record FailoverRequest(
     }
 
     public FailoverRequest(Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt) {
-        this(leader, candidate, scheduledAt, true);
+        this(leader, candidate, scheduledAt, true, false);
+    }
+
+    public FailoverRequest to(NodeName member) {
+        return new FailoverRequest(leader, Optional.of(member.value()), Optional.empty(), drain, acceptsLoss);
     }
 
     public boolean isEmpty() {
@@ -57,6 +66,6 @@ public record FailoverRequest(
 
     /** Removes scheduled_at. The leader does so when the request is due, so other nodes' clocks do not matter. */
     public FailoverRequest withoutSchedule() {
-        return new FailoverRequest(leader, candidate, Optional.empty(), drain);
+        return new FailoverRequest(leader, candidate, Optional.empty(), drain, acceptsLoss);
     }
 }

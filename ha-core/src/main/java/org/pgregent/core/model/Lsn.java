@@ -24,6 +24,10 @@ public record Lsn(long bytes) implements Comparable<Lsn> {
         return compareTo(other) > 0;
     }
 
+    public boolean isBefore(Lsn other) {
+        return compareTo(other) < 0;
+    }
+
     public static Lsn max(Lsn a, Lsn b) {
         return a.compareTo(b) >= 0 ? a : b;
     }

@@ -112,6 +112,15 @@ public record NodeView(
         return runningTask().map(t -> t.kind() == kind).orElse(false);
     }
 
+    /** Whether PostgreSQL is being promoted or started as a primary. */
+    public boolean isBecomingPrimary() {
+        return !postgres.isPrimary()
+                && (promotionRequested && !postgres.isStopped()
+                        || runningTask()
+                                .filter(task -> task.kind().makesWritable())
+                                .isPresent());
+    }
+
     /** Whether PostgreSQL accepts writes or may start to accept them at any moment. */
     public boolean mayBeWritable() {
         if (runningTask().map(t -> t.kind().acceptsNoClients()).orElse(false) && !postgres.isPrimary()) {

@@ -49,6 +49,7 @@ public record PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<Pee
      * @param reachable if false, nothing is known about the member's PostgreSQL except {@code down}
      * @param down whether the member's agent reports that PostgreSQL is not running
      * @param abstains the member may have confirmed commits beyond its reported LSN, so it has no vote in elections
+     * @param obstacle why the member cannot be promoted, if it says so
      */
     public record PeerAnswer(
             NodeName name,
@@ -59,7 +60,25 @@ public record PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<Pee
             Tags tags,
             boolean watchdogFailed,
             boolean down,
-            boolean abstains) {
+            boolean abstains,
+            Optional<String> obstacle) {
+
+        public PeerAnswer(
+                NodeName name,
+                boolean reachable,
+                boolean writable,
+                Optional<Lsn> position,
+                Optional<Timeline> timeline,
+                Tags tags,
+                boolean watchdogFailed,
+                boolean down,
+                boolean abstains) {
+            this(name, reachable, writable, position, timeline, tags, watchdogFailed, down, abstains, Optional.empty());
+        }
+
+        public Optional<WalEnd> walEnd() {
+            return WalEnd.of(timeline, position);
+        }
 
         public static PeerAnswer unreachable(NodeName name) {
             return new PeerAnswer(

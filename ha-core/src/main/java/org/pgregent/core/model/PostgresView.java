@@ -94,7 +94,8 @@ public record PostgresView(
             boolean replayPaused,
             Optional<Lsn> latestEnd,
             Optional<String> insufficientSettings,
-            Optional<Timeline> newestTimeline) {
+            Optional<Timeline> newestTimeline,
+            Disk disk) {
 
         public Wal(
                 Optional<Lsn> written,
@@ -113,7 +114,8 @@ public record PostgresView(
                     replayPaused,
                     latestEnd,
                     Optional.empty(),
-                    Optional.empty());
+                    Optional.empty(),
+                    Disk.UNKNOWN);
         }
 
         public static final Wal UNKNOWN = new Wal(
@@ -157,7 +159,37 @@ public record PostgresView(
                     replayPaused,
                     latestEnd,
                     found,
-                    newestTimeline);
+                    newestTimeline,
+                    disk);
+        }
+
+        public Wal with(Disk found) {
+            return new Wal(
+                    written,
+                    received,
+                    replayed,
+                    timeline,
+                    replayTimestamp,
+                    replayPaused,
+                    latestEnd,
+                    insufficientSettings,
+                    newestTimeline,
+                    found);
+        }
+
+        /** Returns a copy without the WAL that this standby has received but cannot replay. */
+        public Wal withoutUnreplayed() {
+            return new Wal(
+                    written,
+                    replayed,
+                    replayed,
+                    timeline,
+                    replayTimestamp,
+                    replayPaused,
+                    latestEnd,
+                    insufficientSettings,
+                    newestTimeline,
+                    disk);
         }
 
         public Wal withNewestTimeline(Optional<Timeline> found) {
@@ -170,7 +202,8 @@ public record PostgresView(
                     replayPaused,
                     latestEnd,
                     insufficientSettings,
-                    found);
+                    found,
+                    disk);
         }
 
         public Optional<Lsn> position() {
@@ -182,6 +215,17 @@ public record PostgresView(
             }
             return Optional.of(Lsn.max(received.orElse(Lsn.ZERO), replayed.orElse(Lsn.ZERO)));
         }
+    }
+
+    /**
+     * The state of the WAL files.
+     *
+     * @param end where the files end, on a stopped primary and on a standby that has not replayed them since its start
+     * @param flushed on a primary, whether all inserted WAL is flushed, so that {@code written} is the end of a record
+     * @param writersWait on a primary, whether a process waits for a write of WAL
+     */
+    public record Disk(Optional<WalEnd> end, boolean flushed, boolean writersWait) {
+        public static final Disk UNKNOWN = new Disk(Optional.empty(), false, false);
     }
 
     /**

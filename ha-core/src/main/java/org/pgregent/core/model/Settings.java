@@ -58,6 +58,7 @@ public record Settings(
         warnings = List.copyOf(warnings);
     }
 
+    /** Returns the first timeout of a status query. It rises towards retry_timeout while members answer too late. */
     public Duration memberTimeout() {
         return Duration.ofMillis(Math.max(1000, retryTimeout.toMillis() / 5));
     }

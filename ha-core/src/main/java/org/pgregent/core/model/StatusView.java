@@ -30,8 +30,14 @@ public record StatusView(Map<String, Object> fields) {
     /** A pgregent-specific field for the catalog_xmin of the primary's physical slots, by slot name. */
     public static final String CATALOG_XMIN = "regent_catalog_xmin";
 
+    /**
+     * A pgregent-specific field for the {@link Floors}. It repeats optime, so that it lapses when Patroni writes this key,
+     * which on Kubernetes leaves the field in place.
+     */
+    public static final String FLOORS = "regent_floors";
+
     /** The pgregent-specific fields that each leader replaces or removes when it publishes its state. */
-    public static final Set<String> LEADER_FIELDS = Set.of(STANDBY_LEADER, FAILOVER_SLOTS, CATALOG_XMIN);
+    public static final Set<String> LEADER_FIELDS = Set.of(STANDBY_LEADER, FAILOVER_SLOTS, CATALOG_XMIN, FLOORS);
 
     public StatusView {
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
@@ -45,6 +51,32 @@ public record StatusView(Map<String, Object> fields) {
     /** Returns the timeline that a pgregent node last reserved for a promotion, completed or not. */
     public Optional<Timeline> timeline() {
         return Timeline.of(fields.get(TIMELINE));
+    }
+
+    /** Returns the value of {@link #FLOORS} for a key with this optime. */
+    public static Map<String, Object> floorsField(Floors floors, Optional<SystemId> system, Optional<Lsn> optime) {
+        Map<String, Object> field = new TreeMap<>(floors.fields());
+        field.put("system", system.map(SystemId::value).orElse(""));
+        field.put("optime", optime.orElse(Lsn.ZERO).toString());
+        return field;
+    }
+
+    /** Returns the floors, if the last writer of this key has maintained them for this system. */
+    Optional<Floors> floors(Optional<SystemId> system) {
+        return fields.get(FLOORS) instanceof Map<?, ?> field
+                        && optime().orElse(Lsn.ZERO).toString().equals(field.get("optime"))
+                        && system.map(id -> id.value().equals(field.get("system")))
+                                .orElse(true)
+                ? Optional.of(Floors.of(field))
+                : Optional.empty();
+    }
+
+    /** Returns a copy with these floors, and with this optime if one is given. */
+    public StatusView with(Floors floors, Optional<SystemId> system, Optional<Lsn> newOptime) {
+        Map<String, Object> next = new LinkedHashMap<>(fields);
+        newOptime.ifPresent(lsn -> next.put("optime", lsn.bytes()));
+        next.put(FLOORS, floorsField(floors, system, newOptime.or(this::optime)));
+        return new StatusView(next);
     }
 
     public Map<String, Lsn> slots() {

@@ -12,6 +12,7 @@ import java.util.stream.Stream;
  * @param newClone this node has not caught up since it was cloned, so it may lack commits that it confirmed earlier
  * @param underreportsLsn this standby may have more WAL than it reports, because it has not replayed its local WAL
  *     since it started or cannot determine its timeline
+ * @param ignoresReloads in strict mode, this standby's configuration files have an error, so it cannot be promoted
  */
 public record SyncState(
         StandbyNames names,
@@ -19,9 +20,10 @@ public record SyncState(
         int waitingCommits,
         boolean clientsHeld,
         boolean newClone,
-        boolean underreportsLsn) {
+        boolean underreportsLsn,
+        boolean ignoresReloads) {
 
-    public static final SyncState NONE = new SyncState(StandbyNames.NONE, List.of(), 0, false, false, false);
+    public static final SyncState NONE = new SyncState(StandbyNames.NONE, List.of(), 0, false, false, false, false);
 
     /** A streaming WAL sender. {@code confirmed} is the LSN (write, flush or replay) that commits wait for. */
     public record Sender(int pid, String name, Optional<String> slot, Lsn flushed, Lsn confirmed) {}
@@ -47,6 +49,20 @@ public record SyncState(
                 .orElse(Lsn.ZERO);
     }
 
+    /** Returns the highest LSN that the required standbys have flushed. Of two senders with one name, the lower counts. */
+    public Lsn flushedByStandbys() {
+        return names.standbys().stream()
+                .flatMap(name -> senders.stream()
+                        .filter(sender -> sender.name().equalsIgnoreCase(name))
+                        .map(Sender::flushed)
+                        .reduce(Lsn::min)
+                        .stream())
+                .sorted(Comparator.reverseOrder())
+                .skip(Math.max(0, names.count() - 1))
+                .findFirst()
+                .orElse(Lsn.ZERO);
+    }
+
     public Stream<Sender> asyncSenders() {
         return senders.stream().filter(sender -> !names.standbys().contains(sender.name()));
     }
@@ -61,6 +77,12 @@ public record SyncState(
                 && before.clientsWait()
                 && names.equals(before.names)
                 && acknowledged().equals(before.acknowledged());
+    }
+
+    /** Returns why this standby cannot be promoted, as a phrase that completes "member n2 is". */
+    public Optional<String> obstacle() {
+        return Optional.of("unable to load its configuration files; see the view pg_file_settings")
+                .filter(any -> ignoresReloads);
     }
 
     /** Whether this node must not vote in an election, because its LSN may be behind commits that it confirmed. */

@@ -20,6 +20,7 @@ public enum TaskKind {
     CLONE("bootstrap from leader"),
     REINITIALIZE("reinitialize"),
     CHECK_DIVERGENCE("comparing timelines with the leader"),
+    CHECK_COMMITS("looking for commits that the leader lacks"),
     PROBE_UPSTREAM("testing the connection to another PostgreSQL server"),
     REWIND("running pg_rewind"),
     CHECKPOINT("checkpoint"),
@@ -53,7 +54,13 @@ public enum TaskKind {
     /** Whether PostgreSQL keeps running in its current role during this task. */
     public boolean keepsPostgresRunning() {
         return switch (this) {
-            case CHECKPOINT, CHECK_DIVERGENCE, PROBE_UPSTREAM, FOLLOW, APPLY_CONFIGURATION, FETCH_SLOTS -> true;
+            case CHECKPOINT,
+                    CHECK_DIVERGENCE,
+                    CHECK_COMMITS,
+                    PROBE_UPSTREAM,
+                    FOLLOW,
+                    APPLY_CONFIGURATION,
+                    FETCH_SLOTS -> true;
             default -> isOfSynchronousMode();
         };
     }

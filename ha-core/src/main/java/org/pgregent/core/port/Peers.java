@@ -2,14 +2,21 @@ package org.pgregent.core.port;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.SystemId;
 
 /** The client for the REST APIs of the other members. */
 public interface Peers {
 
-    record Peer(NodeName name, String apiUrl) {}
+    /** An answer with another system identifier than {@code system} counts as none. */
+    record Peer(NodeName name, String apiUrl, Optional<SystemId> system) {
+        public Peer(NodeName name, String apiUrl) {
+            this(name, apiUrl, Optional.empty());
+        }
+    }
 
     /**
      * Queries all peers in parallel and returns immediately. {@code done} receives one result per peer, on any thread,

@@ -3,6 +3,7 @@ package org.pgregent.core.port;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
@@ -50,6 +51,10 @@ public interface Postgres {
     void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException;
 
+    /** Does the same, but the standby does not follow a timeline after the given one until its next start. */
+    void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Timeline last, Duration timeout)
+            throws PostgresException, InterruptedException;
+
     /** Points a running standby to another upstream, or to none. Restarts it if its version requires that. */
     void follow(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException;
@@ -78,6 +83,12 @@ public interface Postgres {
     /** Records, outside the data directory, which cluster this node belongs to. */
     void recordCluster(String cluster) throws PostgresException;
 
+    /** Returns the text last given to {@link #saveEvidence}, even before a restart. */
+    Optional<String> savedEvidence();
+
+    /** Saves the text outside the data directory. Returns at once, because the disk may hang; a failure is logged. */
+    void saveEvidence(String text);
+
     /** Runs CHECKPOINT on a running primary. Does nothing if the server rejects the agent's connection. */
     void checkpoint(Duration timeout) throws PostgresException, InterruptedException;
 
@@ -91,6 +102,10 @@ public interface Postgres {
 
     /** Checks whether this node's WAL has diverged from the leader's. Read-only; PostgreSQL may be stopped. */
     Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
+            throws PostgresException, InterruptedException;
+
+    /** Whether the WAL that the leader lacks has any of these commits. WAL that cannot be read is assumed to have them. */
+    boolean hasCommitsBeyond(PostgresSettings settings, Upstream leader, KeptCommits kept, Duration timeout)
             throws PostgresException, InterruptedException;
 
     /** Runs pg_rewind on the stopped server's data directory, undoing its changes since it diverged from the leader. */

@@ -8,16 +8,38 @@ import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.race.Objection.Clause;
 
-/** Checks whether a single node is eligible to be the leader; {@link Race} then compares the eligible nodes. */
+/** Checks whether a single node is eligible to be the leader; {@link PromotionCheck} then compares the eligible nodes. */
 public final class Eligibility {
 
     private Eligibility() {}
 
     public static Optional<Objection> objection(Candidate candidate, ClusterView cluster, Settings settings) {
-        return checkAvailability(candidate)
-                .or(() -> checkSynchronous(candidate, cluster, settings))
+        return checkPromotable(candidate).or(() -> checkCommits(candidate, cluster, settings));
+    }
+
+    /** Answers whether the node can be promoted. No request waives this. */
+    public static Optional<Objection> checkPromotable(Candidate candidate) {
+        return checkAvailability(candidate).or(() -> checkPosition(candidate));
+    }
+
+    /** Answers whether the node has the acknowledged commits, as far as that needs no votes. */
+    static Optional<Objection> checkCommits(Candidate candidate, ClusterView cluster, Settings settings) {
+        return checkSynchronous(candidate, cluster, settings)
                 .or(() -> checkTimeline(candidate, cluster, settings))
+                .or(() -> checkFloor(candidate, cluster, settings))
                 .or(() -> checkLag(candidate, cluster, settings));
+    }
+
+    /** Refuses a node below the floor. Only a restored disk or damaged WAL lets such a node pass the other checks. */
+    static Optional<Objection> checkFloor(Candidate candidate, ClusterView cluster, Settings settings) {
+        return cluster.floor(settings)
+                .filter(floor -> candidate.lacks(floor, cluster))
+                .flatMap(floor -> objection(
+                        Clause.BELOW_FLOOR,
+                        ("my WAL ends at %s, but commits up to %s were acknowledged, so I may lack acknowledged commits."
+                                        + " Start the member that has them, or run 'regentctl failover' to accept the loss")
+                                .formatted(candidate.reach().orElseThrow(), floor),
+                        "without the acknowledged commits up to " + floor));
     }
 
     public static Optional<Objection> checkAvailability(Candidate candidate) {
@@ -26,6 +48,12 @@ public final class Eligibility {
         }
         if (candidate.tags().noFailover()) {
             return objection(Clause.NOT_ALLOWED, "I am not allowed to promote", "not allowed to promote");
+        }
+        if (candidate.obstacle().isPresent()) {
+            return objection(
+                    Clause.CANNOT_BE_PROMOTED,
+                    "I am " + candidate.obstacle().get(),
+                    candidate.obstacle().get());
         }
         return candidate.guarded()
                 ? Optional.empty()
@@ -36,7 +64,7 @@ public final class Eligibility {
      * Refuses a node that may lack synchronous commits. In quorum mode, a node that is not in the /sync key passes
      * here, but needs one additional vote; see {@link Votes}.
      */
-    public static Optional<Objection> checkSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
+    static Optional<Objection> checkSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         Optional<SyncView> sync = cluster.bindingSync(settings);
         if (sync.isPresent() && !settings.sync().isQuorum() && !sync.get().isMember(candidate.name())) {
             return objection(
@@ -51,32 +79,31 @@ public final class Eligibility {
                         "a new clone that has not caught up yet"));
     }
 
-    /** Members of the /sync key skip the lag and timeline checks: the one elected has all acknowledged commits. */
+    /** Members of the /sync key skip the lag and timeline checks: the votes and the floor are stricter. */
     private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         return cluster.bindingSync(settings)
                 .filter(sync -> sync.isMember(candidate.name()))
                 .isPresent();
     }
 
-    /**
-     * Refuses a node whose WAL position or timeline is unknown, or that is on an older timeline and not in the /sync
-     * key. This check also applies to a manual failover.
-     */
-    public static Optional<Objection> checkTimeline(Candidate candidate, ClusterView cluster, Settings settings) {
+    private static Optional<Objection> checkPosition(Candidate candidate) {
         if (candidate.position().isEmpty()) {
             return objection(Clause.NO_POSITION, "my WAL position is unknown", "at an unknown WAL position");
         }
-        if (candidate.timeline().isEmpty()) {
-            return objection(Clause.NO_TIMELINE, "Can not figure out my timeline", "on an unknown timeline");
-        }
-        Timeline own = candidate.timeline().get();
-        // If this node were promoted, it would start a timeline whose number is already in use for different WAL.
+        return candidate.timeline().isEmpty()
+                ? objection(Clause.NO_TIMELINE, "Can not figure out my timeline", "on an unknown timeline")
+                : Optional.empty();
+    }
+
+    /** Refuses a node that is on an older timeline and not in the /sync key. */
+    static Optional<Objection> checkTimeline(Candidate candidate, ClusterView cluster, Settings settings) {
+        Timeline own = candidate.timeline().orElse(new Timeline(1));
         return cluster.timeline()
                 .filter(last -> own.isBefore(last) && !isSynchronous(candidate, cluster, settings))
                 .flatMap(last -> objection(
                         Clause.OLD_TIMELINE,
                         ("My timeline %s is behind last known cluster timeline %s; if all nodes on that timeline are lost for good,"
-                                        + " delete the /history key, which discards the commits made on that timeline")
+                                        + " run 'regentctl failover', which discards the commits made on that timeline")
                                 .formatted(own, last),
                         "on timeline %s, behind the cluster's timeline %s".formatted(own, last)));
     }

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.core.decide.RaceMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.MemberView;
@@ -20,6 +21,8 @@ import org.pgregent.core.model.Upstream;
  */
 public final class FormerPrimary {
 
+    private static final Duration ABSENT_INTERVAL = Duration.ofMinutes(5);
+
     private FormerPrimary() {}
 
     public static Optional<String> checkStillPrimary(Situation s) {
@@ -30,27 +33,59 @@ public final class FormerPrimary {
                 .map(primary -> "Primary (%s) is still alive".formatted(primary.name()));
     }
 
+    /** Returns the known members that have no member key. Any of them may be a primary that uses another DCS. */
+    private static List<NodeName> withoutMemberKey(Situation s) {
+        return s.cluster().evidence().members().keySet().stream()
+                .map(NodeName::new)
+                .filter(name -> !name.equals(s.me()) && s.cluster().member(name).isEmpty() && !s.inStandbyCluster())
+                .toList();
+    }
+
     /**
-     * Returns the last leader if it may still accept writes although its member key is gone too. A DCS can end a lease
-     * early, as Consul does when the Consul agent on that machine leaves. A standby whose replication connection to
-     * that node has ended does not query it, because a lost machine would delay every election by a timeout.
+     * Returns those that the election must query. A lost machine would delay it by a timeout, so a member that has
+     * just been found silent is left out, unless this standby is still connected to it.
      */
-    static Optional<NodeName> withoutMemberKey(Situation s) {
-        Optional<NodeName> disconnectedFrom = s.postgres()
+    static List<NodeName> toQueryWithoutMemberKey(Situation s) {
+        Duration ttl = s.settings().ttl();
+        return withoutMemberKey(s).stream()
+                .filter(name -> {
+                    boolean led = s.memory().dcs().lastLeader().equals(Optional.of(name));
+                    Duration valid = led || leaderlessFor(s).compareTo(ttl) > 0 ? ttl : ABSENT_INTERVAL.multipliedBy(2);
+                    return s.nobodyLeads() && (streamsFrom(s, name) || s.paused())
+                            || asked(s, name, valid)
+                                    .filter(RaceMemory.Asked::silent)
+                                    .isEmpty();
+                })
+                .toList();
+    }
+
+    /** Returns the members that a standby queries while there is a leader, so that no election has to wait for them. */
+    public static List<NodeName> toQueryInAdvance(Situation s) {
+        Stream<NodeName> lostLeader = s
+                .postgres()
                 .upstream()
                 .map(Upstream::name)
-                .filter(any -> !s.postgres().isStreaming());
-        return s.memory()
-                .dcs()
-                .lastLeader()
-                .filter(name -> s.nobodyLeads()
-                        && !name.equals(s.me())
-                        && s.cluster().member(name).isEmpty()
-                        && !disconnectedFrom.equals(Optional.of(name))
-                        && !s.inStandbyCluster()
-                        // In maintenance mode, no guard stops a primary when its lease would have expired.
-                        && (s.paused()
-                                || leaderlessFor(s).compareTo(s.settings().ttl()) < 0));
+                .filter(name -> s.cluster().isLeader(name) && !s.postgres().isStreaming() && !s.inStandbyCluster())
+                .filter(name -> asked(s, name, s.settings().ttl().dividedBy(2)).isEmpty()
+                        && asked(s, name, ABSENT_INTERVAL)
+                                .filter(last -> !last.silent())
+                                .isEmpty())
+                .stream();
+        return Stream.concat(lostLeader, withoutMemberKey(s).stream().filter(name -> asked(s, name, ABSENT_INTERVAL)
+                        .isEmpty()))
+                .filter(name -> s.cluster().evidence().members().containsKey(name.value()))
+                .distinct()
+                .toList();
+    }
+
+    private static boolean streamsFrom(Situation s, NodeName name) {
+        return s.postgres().isStreaming()
+                && s.postgres().upstream().map(Upstream::name).equals(Optional.of(name));
+    }
+
+    private static Optional<RaceMemory.Asked> asked(Situation s, NodeName name, Duration within) {
+        return Optional.ofNullable(s.memory().race().asked().get(name))
+                .filter(last -> s.now().since(last.nanos()).compareTo(within) < 0);
     }
 
     /**
@@ -113,7 +148,7 @@ public final class FormerPrimary {
     static Optional<String> checkDcsDataLoss(Situation s) {
         boolean isNewStandbyCluster =
                 s.inStandbyCluster() && s.memory().dcs().lastLeader().isEmpty();
-        if (s.cluster().status().isPresent() || isNewStandbyCluster) {
+        if (!s.cluster().mayHaveLostData() || isNewStandbyCluster) {
             return Optional.empty();
         }
         Optional<String> outside = checkOtherDcs(s);
@@ -122,8 +157,8 @@ public final class FormerPrimary {
         return outside.isPresent() || waited
                 ? outside
                 : Optional.of(
-                        "the DCS has no /status key and may have lost its data: delaying the election for %d s, until a former leader's lease would have expired"
-                                .formatted(left.toSeconds()));
+                        "the DCS %s and may have lost its data: delaying the election for %d s, until a former leader's lease would have expired"
+                                .formatted(describeLoss(s), left.toSeconds()));
     }
 
     /**
@@ -134,7 +169,7 @@ public final class FormerPrimary {
      */
     static Optional<String> checkStartingMembers(Situation s) {
         Duration limit = s.settings().ttl().plus(s.settings().startTimeout());
-        if (s.cluster().status().isPresent()
+        if (!s.cluster().mayHaveLostData()
                 || s.inStandbyCluster()
                 || leaderlessFor(s).compareTo(limit) > 0) {
             return Optional.empty();
@@ -145,8 +180,12 @@ public final class FormerPrimary {
                 .filter(m -> Set.of("starting", "stopped", "crashed").contains(m.state()))
                 .findFirst()
                 .map(m ->
-                        "the DCS has no /status key, and %s is starting and may have more WAL: delaying the election for up to primary_start_timeout; 'regentctl failover' promotes a node at once"
-                                .formatted(m.name()));
+                        "the DCS %s, and %s is starting and may have more WAL: delaying the election for up to primary_start_timeout; 'regentctl failover' promotes a node at once"
+                                .formatted(describeLoss(s), m.name()));
+    }
+
+    private static String describeLoss(Situation s) {
+        return s.cluster().outdated() ? "has an outdated /status key" : "has no /status key";
     }
 
     /**

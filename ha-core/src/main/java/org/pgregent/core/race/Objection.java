@@ -13,6 +13,8 @@ public record Objection(Clause clause, String ownMessage, String memberPhrase) {
         NOT_ALLOWED,
         /** The node has no guard that would stop PostgreSQL if the agent died. */
         NO_GUARD,
+        /** PostgreSQL could not be prepared for the promotion. */
+        CANNOT_BE_PROMOTED,
         /** In synchronous mode, the node is not in the /sync key, so it may lack acknowledged commits. */
         NOT_SYNCHRONOUS,
         /** In synchronous mode, the node was cloned again and may lack commits that it had confirmed before. */
@@ -20,6 +22,8 @@ public record Objection(Clause clause, String ownMessage, String memberPhrase) {
         NO_POSITION,
         NO_TIMELINE,
         OLD_TIMELINE,
+        /** In synchronous mode, the node lacks WAL that the required standbys had flushed. */
+        BELOW_FLOOR,
         /** The node is more than {@code maximum_lag_on_failover} behind the last leader's published position. */
         LAGGING
     }

@@ -2,6 +2,7 @@ package org.pgregent.core.race;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import org.pgregent.core.model.NodeName;
 
 public sealed interface Verdict {
@@ -11,7 +12,12 @@ public sealed interface Verdict {
 
     record Wait(String reason, Duration atMost) implements Verdict {}
 
-    record Lost(String reason) implements Verdict {}
+    /** {@code instead} is the standby that must replace the candidate of a failover. */
+    record Lost(String reason, Optional<NodeName> instead) implements Verdict {
+        public Lost(String reason) {
+            this(reason, Optional.empty());
+        }
+    }
 
     record Won() implements Verdict {}
 }

@@ -2,13 +2,13 @@ package org.pgregent.core.race;
 
 import java.util.List;
 import java.util.Optional;
-import org.pgregent.core.decide.PromotionMemory.WalEnd;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 
 /**
  * Counts the votes that a candidate needs under quorum commit. Example: n1 waited for either n2 or n3 to confirm each
@@ -86,7 +86,7 @@ final class Votes {
 
     /** Returns whether the candidate would get enough votes if this leader released the leader key. */
     static boolean wouldElect(Situation s, PeerAnswer candidate, boolean leaderVotes) {
-        Optional<WalEnd> candidateEnd = WalEnd.of(candidate.timeline(), candidate.position());
+        Optional<WalEnd> candidateEnd = candidate.walEnd();
         long votes = s.node().peers().answers().stream()
                 .filter(answer -> !answer.name().equals(candidate.name()) && isVote(s, answer, candidateEnd))
                 .count();

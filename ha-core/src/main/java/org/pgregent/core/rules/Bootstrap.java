@@ -66,9 +66,7 @@ final class Bootstrap {
         String why = "data dir not accessible and currently leader";
         Optional<Decision> stepDown = s.iLead()
                 ? Successor.ifSuccessorExists(s, () -> stopIfWritable(s, why)
-                        .or(() -> s.then(
-                                new Action.ReleaseLeadership(Optional.empty()),
-                                "released leader key voluntarily as " + why)))
+                        .or(() -> s.releaseKey("released leader key voluntarily as " + why)))
                 : Optional.empty();
         if (stepDown.isPresent()) {
             return stepDown;
@@ -122,10 +120,7 @@ final class Bootstrap {
         }
         if (s.iLead()) {
             String why = "data dir empty and currently leader";
-            return stopIfWritable(s, why)
-                    .or(() -> s.then(
-                            new Action.ReleaseLeadership(Optional.empty()),
-                            "released leader key voluntarily as " + why));
+            return stopIfWritable(s, why).or(() -> s.releaseKey("released leader key voluntarily as " + why));
         }
         if (ownsInitializeKey(s) && s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
             return s.then(
@@ -226,6 +221,11 @@ final class Bootstrap {
         String leader = s.cluster().leader().orElseThrow().name().value();
         if (!s.leaderIsUp()) {
             return s.waitBecause("waiting for leader %s to be up before cloning".formatted(leader), SOON);
+        }
+        if (s.cluster().config().isEmpty()) {
+            // The standby would start with default parameters, and need a restart at once.
+            return s.waitBecause(
+                    "waiting for leader %s to write the config key before cloning".formatted(leader), SOON);
         }
         if (s.backingOff(TaskKind.CLONE)) {
             return awaitCloneRetry(s);

@@ -12,6 +12,7 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
@@ -143,7 +144,7 @@ final class Election {
         if (!s.postgres().isReplica()) {
             return Optional.empty();
         }
-        Verdict verdict = Race.evaluate(s);
+        Verdict verdict = PromotionCheck.evaluate(s, false);
         if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
                     new Action.ProbeMembers(query.members()),

@@ -5,9 +5,10 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.PromotionMemory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.core.race.Race;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Verdict;
 
 /** Evaluates the election again after this node has acquired the leader key and before PostgreSQL is promoted. */
@@ -17,36 +18,22 @@ final class ElectionRecheck {
 
     /** Releases the leader key if this node would no longer win, for example after it was suspended for a while. */
     static Optional<Decision> releaseUnlessStillWinner(Situation s) {
-        Optional<PromotionMemory.Check> check = s.memory().promotion().check();
-        // This node passed the recheck earlier, but PostgreSQL restarted before the promotion and now reports too
-        // little WAL. So compare the other members with the position saved at that recheck.
-        if (check.isPresent()) {
-            return blockUnlessWon(s, Race.checkNoOtherPrimary(s)).or(() -> check.get()
-                    .walEnd()
-                    .flatMap(savedEnd -> findMemberAhead(s, savedEnd))
-                    .flatMap(reason -> releaseLeaderKey(s, reason)));
+        if (!s.memory().race().elected()) {
+            return s.releaseKey("released the leader key: it names this standby, but this agent has not acquired it");
         }
-        Optional<Versioned<FailoverRequest>> pending = s.dueRequest();
-        boolean acquiredForRequest =
-                pending.isPresent() && s.memory().race().acquiredForRequest().equals(pending.map(Versioned::version));
-        boolean hasAllWal = RequestedElection.hasAllWal(s, RequestedElection.position(s));
-        if (!s.isRequestedCandidate() || pending.get().value().isSwitchover() && !acquiredForRequest) {
-            // In a switchover, the old leader's WAL position does not prevent the promotion once this node has all WAL
-            // that the old leader published in the DCS.
-            return blockUnlessWon(
-                    s,
-                    Race.recheck(
-                            s,
-                            name -> acquiredForRequest
-                                    && hasAllWal
-                                    && pending.get().value().isFrom(name)));
-        }
-        return pending.get().value().isSwitchover() && !hasAllWal
+        boolean named = s.isFailoverCandidate()
+                || s.isRequestedCandidate()
+                        && s.memory()
+                                .race()
+                                .acquiredForRequest()
+                                .equals(s.dueRequest().map(Versioned::version));
+        Optional<Lsn> position = promotionCheck(s).walEnd().map(WalEnd::position);
+        return named && !s.isFailoverCandidate() && !RequestedElection.hasAllWal(s, position)
                 ? releaseLeaderKey(s, RequestedElection.describeMissingWal(s))
-                : blockUnlessWon(s, Race.recheckRequest(s));
+                : blockUnlessWon(s, PromotionCheck.evaluate(s, named));
     }
 
-    static Optional<Decision> blockUnlessWon(Situation s, Verdict verdict) {
+    private static Optional<Decision> blockUnlessWon(Situation s, Verdict verdict) {
         if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
                     new Action.ProbeMembers(query.members()),
@@ -60,27 +47,10 @@ final class ElectionRecheck {
 
     /** Saves the WAL position at which this node won, for use if PostgreSQL restarts before the promotion. */
     static PromotionMemory.Check promotionCheck(Situation s) {
-        return s.memory()
-                .promotion()
-                .check()
-                .orElseGet(() ->
-                        new PromotionMemory.Check(s.isRequestedCandidate() ? Optional.empty() : s.walEnd(), false));
-    }
-
-    /** Finds a member with more WAL than this node. Such a member may have been unreachable during the election. */
-    private static Optional<String> findMemberAhead(Situation s, PromotionMemory.WalEnd mine) {
-        return s.node().peers().answers().stream()
-                .filter(a -> Race.isRival(s, a))
-                .filter(a -> PromotionMemory.WalEnd.of(a.timeline(), a.position())
-                        .filter(theirs -> theirs.isAheadOf(mine))
-                        .isPresent())
-                .findFirst()
-                .map(a -> "%s has more WAL than this node had before its restart".formatted(a.name()));
+        return s.memory().promotion().check().orElseGet(() -> new PromotionMemory.Check(s.walEnd(), false));
     }
 
     private static Optional<Decision> releaseLeaderKey(Situation s, String reason) {
-        return s.then(
-                new Action.ReleaseLeadership(Optional.empty()),
-                "released the leader key, i am no longer the healthiest node: " + reason);
+        return s.releaseKey("released the leader key, i am no longer the healthiest node: " + reason);
     }
 }

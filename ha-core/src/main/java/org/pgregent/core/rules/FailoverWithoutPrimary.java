@@ -8,6 +8,7 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Process;
@@ -17,15 +18,17 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Race;
 
-/** Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging. */
+/** Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging, and one that accepts the loss of commits. Neither waits until the candidate has all WAL. */
 final class FailoverWithoutPrimary {
 
     private FailoverWithoutPrimary() {}
 
     static Optional<Decision> requested(Situation s) {
-        Optional<Long> broken = s.memory().leader().brokenSince();
+        Optional<Long> requested = s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos);
+        Optional<Long> broken = s.memory().leader().brokenSince().or(() -> requested.filter(any -> isForced(s)));
         if (broken.isEmpty()
                 || !Handover.isFailover(s)
                 || isStoppedForThisRequest(s)
@@ -39,7 +42,8 @@ final class FailoverWithoutPrimary {
         FailoverRequest request = s.dueRequest().orElseThrow().value();
         List<NodeName> candidates = Successor.candidates(s, request);
         // Wait for retry_timeout, so that a primary that is only slow to respond still gets a clean shutdown.
-        boolean mayRespondSoon = s.postgres().process() == Process.RUNNING
+        boolean mayRespondSoon = !isForced(s)
+                && s.postgres().process() == Process.RUNNING
                 && s.now().since(broken.get()).compareTo(s.settings().retryTimeout()) <= 0;
         if (mayRespondSoon
                 || candidates.isEmpty()
@@ -47,10 +51,7 @@ final class FailoverWithoutPrimary {
             return Optional.empty();
         }
         // Use only WAL positions that the members reported after this primary's last possible commit.
-        long since = Stream.of(
-                        broken,
-                        s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
-                        s.node().task().flatMap(TaskView::endedNanos))
+        long since = Stream.of(broken, requested, s.node().task().flatMap(TaskView::endedNanos))
                 .flatMap(Optional::stream)
                 .reduce((one, other) -> one - other > 0 ? one : other)
                 .orElseThrow();
@@ -59,47 +60,62 @@ final class FailoverWithoutPrimary {
             return Handover.queryMembers(s, request, Race.others(s), s.memory());
         }
         PeerAnswer answer = Successor.answer(s, candidates.get(0));
-        Optional<String> objection = Eligibility.checkAvailability(Candidate.of(answer))
-                .or(() -> Eligibility.checkTimeline(Candidate.of(answer), s.cluster(), s.settings()))
+        // A node that has kept its commits starts PostgreSQL only for this request.
+        if (isForced(s)
+                && !answer.reachable()
+                && s.now().since(requested.orElseThrow()).compareTo(s.settings().startTimeout()) < 0
+                && s.cluster()
+                        .member(answer.name())
+                        .filter(m -> m.fields().containsKey(MemberView.KEEPS_COMMITS))
+                        .isPresent()) {
+            return s.node().peers().areFresh(since, s.now())
+                    ? Optional.empty()
+                    : Handover.queryMembers(s, request, Race.others(s), s.memory());
+        }
+        Optional<String> objection = Eligibility.checkPromotable(Candidate.of(answer))
                 .map(Objection::memberPhrase)
                 .or(() -> Optional.of(
-                                "not known to have all synchronous commits; to accept their loss, stop the leader's agent and repeat the request")
-                        .filter(why -> !Race.hasAllCommits(s, answer)));
+                                "not known to have all synchronous commits; 'regentctl failover --accept-data-loss' promotes it nevertheless")
+                        .filter(why -> !request.acceptsLoss() && mayLoseCommits(s)));
         if (objection.isPresent()) {
             return Handover.deleteRequest(
                     s, Handover.notPossible(request, "member %s is %s".formatted(answer.name(), objection.get())));
         }
         if (s.postgres().isStopped() && !s.node().isRunning(TaskKind.START_PRIMARY)) {
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
+            return s.releaseKey(
+                    Optional.empty(),
                     "manual failover: PostgreSQL is down: releasing the leader key without waiting for the candidate to catch up",
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
-        return s.memory().failure(TaskKind.STOP).isPresent()
+        boolean healthy = s.memory().leader().brokenSince().isEmpty();
+        return s.memory().failure(TaskKind.STOP).isPresent() && !healthy
                 ? Optional.empty()
                 : s.start(
-                        new Action.StopPostgres(true),
-                        request.description() + ": PostgreSQL does not accept writes: stopping it in immediate mode");
+                        new Action.StopPostgres(!healthy),
+                        request.description()
+                                + (healthy
+                                        ? ": demoting myself"
+                                        : ": PostgreSQL does not accept writes: stopping it in immediate mode"));
     }
 
-    /**
-     * Deletes a failover request before the leader gives up its key for another reason. Once there is no leader, the
-     * candidate would be promoted even if it lacks synchronous commits.
-     */
-    static Optional<Decision> cancelUnchecked(Situation s) {
-        if (!s.iLead() || s.sync().isEmpty() || !Handover.isFailover(s) || s.isRequestedCandidate()) {
-            return Optional.empty();
-        }
-        // An agent shutdown begins to stop PostgreSQL first, in case the DCS refuses this write.
-        boolean leaves = s.node().shutdownRequested()
-                ? !s.paused() && (s.postgres().isStopped() || s.node().isRunning(TaskKind.STOP))
-                : s.paused() && s.postgres().isStopped() && !s.busy() && !isStoppedForThisRequest(s);
-        return leaves
-                ? s.then(
-                        new Action.ClearFailover(s.request().orElseThrow().version()),
-                        "manual failover: canceled, because %s and the candidate may lack synchronous commits; repeat the request if no other member becomes the leader"
-                                .formatted(s.paused() ? "PostgreSQL is down" : "the leader's agent is shutting down"))
-                : Optional.empty();
+    /** In maintenance mode and in a standby cluster, such a request is an ordinary failover. */
+    static boolean isForced(Situation s) {
+        return s.iLead()
+                && !s.paused()
+                && !s.inStandbyCluster()
+                && s.dueRequest()
+                        .filter(request -> !request.value().isSwitchover()
+                                && request.value().acceptsLoss())
+                        .isPresent();
+    }
+
+    /** Whether no standby is known to have the synchronous commits. One that has more replaces the candidate. */
+    private static boolean mayLoseCommits(Situation s) {
+        return s.sync().isPresent()
+                && s.node().peers().answers().stream()
+                        .noneMatch(each -> s.syncAdmits(each.name())
+                                && !each.abstains()
+                                && PromotionCheck.wouldPass(s, each, false));
     }
 
     /** Returns whether {@link Handover} has begun to stop PostgreSQL for this request, and so will also answer it. */

@@ -109,28 +109,6 @@ final class FailsafeLeader {
                 .flatMap(sync -> Stream.concat(sync.leader().stream(), sync.voters().stream())));
     }
 
-    /**
-     * Demotes the primary in a DCS outage if a member has not accepted its failsafe request. It first waits one
-     * retry_timeout, so that a dead standby plus one slow DCS response does not stop the primary. It also waits while
-     * all members' earlier promises not to promote are still valid, because the member may only be restarting.
-     */
-    static Optional<Decision> demoteIfNotAccepted(Situation s) {
-        if (s.cluster().reachable()
-                || !s.failsafe().isIn(FailsafeMemory.Phase.JUST_ENDED)
-                || s.node().isRunning(TaskKind.STOP)) {
-            return Optional.empty();
-        }
-        return s.failsafe()
-                .outage()
-                .filter(o -> !o.missing().isEmpty() && !o.right().exists())
-                .filter(o ->
-                        s.now().since(o.sinceNanos()).compareTo(s.settings().retryTimeout()) >= 0)
-                .flatMap(o -> s.start(
-                        new Action.StopPostgres(false),
-                        "demoted self because DCS is not accessible and I was a leader",
-                        s.memory().with(s.memory().fencing().stopping(true))));
-    }
-
     static Optional<Decision> sendRequests(Situation s) {
         FailsafeMemory failsafe = s.failsafe();
         // Moving the leader key to a new lease is no outage, and POST /failsafe would block promotions for a ttl.

@@ -26,14 +26,16 @@ final class FailsafeMember {
             return Optional.empty();
         }
         if (s.iLead()) {
-            return s.then(new Action.ReleaseLeadership(Optional.empty()), "released the leader key: " + reason.get());
+            return s.releaseKey("released the leader key: " + reason.get());
         }
         String why = "not racing for leadership: " + reason.get();
         return queryPrimary(s, why).or(() -> advanceSlots(s, why)).or(() -> s.waitBecause(why, SOON));
     }
 
     private static Optional<String> reason(Situation s) {
-        if (s.failsafe().excludes(s.me(), s.cluster(), s.settings())) {
+        // An unlisted member has made no promise, so only the operator can know that no primary runs in failsafe mode.
+        boolean vouched = s.isFailoverCandidate() && s.wasRequestedWithoutLeader();
+        if (!vouched && s.failsafe().excludes(s.me(), s.cluster(), s.settings())) {
             return Optional.of("this node is not in the /failsafe key");
         }
         return s.node().failsafe().acceptances().stream()

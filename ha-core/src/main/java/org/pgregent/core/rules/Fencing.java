@@ -49,6 +49,23 @@ final class Fencing {
                 s.memory().with(s.memory().fencing().stopping(!s.cluster().reachable())));
     }
 
+    /**
+     * Ends the shutdown of a primary that has its lease again. Once the shutdown checkpoint is written, the postmaster waits
+     * only for its standbys, and the outage may have been the loss of one of them.
+     */
+    static Optional<Decision> leaseIsBack(Situation s) {
+        if (!s.memory().fencing().mustStop() || !s.node().isRunning(TaskKind.STOP) || !s.iLead() || !s.leaseHasTime()) {
+            return Optional.empty();
+        }
+        return s.postgres()
+                .shutdownCheckpoint()
+                .filter(any -> !s.node().shutdownRequested())
+                .flatMap(checkpoint -> s.start(
+                        new Action.StopPostgres(true),
+                        "the lease was renewed during the shutdown: not waiting for the standbys, to start again at once",
+                        s.memory().with(s.memory().fencing().reprieved())));
+    }
+
     private static boolean dcsWasWiped(Situation s) {
         return s.cluster().reachable()
                 && s.cluster().hasNoKeysOfALeader()
@@ -117,9 +134,7 @@ final class Fencing {
                 + s.cluster().systemId().orElseThrow();
         if (s.paused()) {
             return s.iLead()
-                    ? s.then(
-                            new Action.ReleaseLeadership(Optional.empty()),
-                            "released leader key voluntarily due to the system ID mismatch")
+                    ? s.releaseKey("released leader key voluntarily due to the system ID mismatch")
                     : s.waitBecause("system ID has changed while in paused mode: " + ids);
         }
         if (s.node().isRunning(TaskKind.STOP)) {
@@ -129,9 +144,7 @@ final class Fencing {
             return s.start(new Action.StopPostgres(false), "stopping: system ID mismatch: " + ids);
         }
         if (s.iLead()) {
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
-                    "released leader key voluntarily due to the system ID mismatch");
+            return s.releaseKey("released leader key voluntarily due to the system ID mismatch");
         }
         return s.then(
                 new Action.Exit(
@@ -208,8 +221,8 @@ final class Fencing {
                     "demoting self because the guard cannot be started" + s.lastFailure(TaskKind.STOP));
         }
         if (s.iLead()) {
-            return s.then(
-                    new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
+            return s.releaseKey(
+                    s.postgres().shutdownCheckpoint(),
                     "not promoting self because the guard cannot be started",
                     s.lettingOthersRace());
         }

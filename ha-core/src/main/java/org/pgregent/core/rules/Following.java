@@ -9,6 +9,7 @@ import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.TaskKind;
@@ -157,6 +158,13 @@ final class Following {
         return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
     }
 
+    static Optional<Decision> queryAbsentMembers(Situation s) {
+        List<NodeName> due = FormerPrimary.toQueryInAdvance(s);
+        return due.isEmpty() || !s.postgres().isReplica() || s.node().peers().pending()
+                ? Optional.empty()
+                : s.then(new Action.ProbeMembers(due), Housekeeping.describe(s));
+    }
+
     static boolean hasDiverged(Situation s) {
         return lastComparison(s)
                 .filter(v -> v.divergence() == Divergence.DIVERGED)
@@ -205,10 +213,12 @@ final class Following {
     }
 
     private static Optional<Decision> stopForRewind(Situation s) {
-        return s.start(
-                new Action.StopPostgres(false),
-                "this standby has diverged from leader %s: stopping PostgreSQL for pg_rewind"
-                        .formatted(s.comparedLeader().orElseThrow().leader()));
+        return s.isForcedCandidate()
+                ? Optional.empty()
+                : s.start(
+                        new Action.StopPostgres(false),
+                        "this standby has diverged from leader %s: stopping PostgreSQL for pg_rewind"
+                                .formatted(s.comparedLeader().orElseThrow().leader()));
     }
 
     private static Optional<Decision> compareTimelines(Situation s) {

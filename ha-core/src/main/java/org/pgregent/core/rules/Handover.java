@@ -67,6 +67,9 @@ final class Handover {
         if (candidates.isEmpty()) {
             return deleteRequest(s, notPossible(request, "no member is eligible to become the leader"));
         }
+        if (FailoverWithoutPrimary.isForced(s)) {
+            return Optional.empty();
+        }
         if (s.isHandingOver(Phase.CONNECT)
                 && s.memory().failure(TaskKind.PROBE_UPSTREAM).isPresent()) {
             return deleteRequest(
@@ -155,11 +158,7 @@ final class Handover {
                 .max(Comparator.comparing(member -> member.tags().failoverPriority()))
                 .flatMap(member -> s.then(
                         new Action.RewriteFailover(
-                                new FailoverRequest(
-                                        request.leader(),
-                                        Optional.of(member.name().value()),
-                                        Optional.empty(),
-                                        request.drain()),
+                                request.to(member.name()),
                                 s.request().orElseThrow().version()),
                         "%s: choosing %s, because %s".formatted(request.description(), member.name(), why)));
     }
@@ -343,8 +342,8 @@ final class Handover {
         Optional<NodeName> successor =
                 hasRecentResponses(s) ? Successor.firstWithAllWal(s, candidates, control) : Optional.empty();
         if (successor.isPresent()) {
-            return s.then(
-                    new Action.ReleaseAtPosition(control.checkpoint(), Successor.statusVersion(s)),
+            return s.releaseKeyAfter(
+                    control,
                     "%s: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
                             .formatted(request.description(), successor.get(), control.checkpoint()),
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));

@@ -15,16 +15,23 @@ import org.pgregent.core.decide.Action.StatusUpdate;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.Floors.Floor;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.StatusView;
+import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.WalEnd;
 
 /** The rules that renew the leader key's lease, and move the key to a new lease after a restart or a ttl change. */
 final class LeaderKey {
+
+    /** The smallest WAL page size with which PostgreSQL can be built. */
+    private static final int WAL_PAGE_MIN = 1024;
 
     private LeaderKey() {}
 
@@ -176,9 +183,51 @@ final class LeaderKey {
         own.compute(
                 StatusView.STANDBY_LEADER,
                 (field, last) -> s.inStandbyCluster() ? s.cluster().standbyLeaderField() : null);
+        own.compute(
+                StatusView.FLOORS,
+                (field, last) -> s.inStandbyCluster()
+                        ? null
+                        : StatusView.floorsField(floors(s), s.postgres().systemId(), optime));
         StatusUpdate update = new StatusUpdate(
                 optime, slots, List.copyOf(retain), own, s.cluster().status().map(Versioned::version));
         return isPublished(s, update) ? Optional.empty() : Optional.of(update);
+    }
+
+    /** Returns the published floors, with that of this primary's timeline raised. */
+    private static Floors floors(Situation s) {
+        WalEnd end = s.walEnd().orElseThrow();
+        Floors known = s.cluster().wasLedWithoutFloors()
+                ? Floors.NONE.accepting(end.timeline())
+                : s.cluster()
+                        .floors()
+                        .orElseGet(() -> new Floors(
+                                List.of(),
+                                Math.min(
+                                        end.timeline().number(),
+                                        s.cluster().evidence().floors().acceptedBefore())));
+        boolean synchronous = s.settings().sync().isOn();
+        Lsn position = synchronous
+                ? synchronousFloor(s, end)
+                : new Lsn(Math.max(
+                        0, end.position().bytes() - Math.max(0, s.settings().maximumLagOnFailover())));
+        return known.plus(new Floors(List.of(new Floor(end.timeline(), position, end.position(), synchronous)), 0))
+                .trimmed(end.timeline());
+    }
+
+    /** Returns a position that every node has which the /sync key allows to win an election, or zero. */
+    private static Lsn synchronousFloor(Situation s, WalEnd end) {
+        SyncState state = s.postgres().sync();
+        if (s.sync()
+                .filter(key -> key.isLeader(s.me()) && key.isSafeWith(state.names()))
+                .isEmpty()) {
+            return Lsn.ZERO;
+        }
+        Lsn flushed = state.names().isEmpty() ? end.position() : Lsn.min(state.flushedByStandbys(), end.position());
+        // Only at the end of a page can a flush end inside a record, which a node would not have after a crash.
+        boolean endsRecord = flushed.bytes() % WAL_PAGE_MIN != 0
+                || flushed.equals(end.position()) && s.postgres().wal().disk().flushed();
+        boolean onThisTimeline = s.postgres().history().stream().allMatch(line -> flushed.isAfter(line.switchPoint()));
+        return endsRecord && onThisTimeline ? flushed : Lsn.ZERO;
     }
 
     private static boolean isPublished(Situation s, StatusUpdate update) {

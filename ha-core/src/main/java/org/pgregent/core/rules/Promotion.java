@@ -12,6 +12,7 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.race.PromotionCheck;
 
 /** The rules that promote the holder of the leader key and then write any missing cluster keys to the DCS. */
 final class Promotion {
@@ -40,24 +41,21 @@ final class Promotion {
                         .filter(own -> own.value().candidate().isEmpty())
                         .isPresent();
         if (s.paused() && !requested) {
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
-                    "removed leader lock because postgres is not running as primary");
+            return s.releaseKey("removed leader lock because postgres is not running as primary");
         }
         if (failed) {
             Optional<Decision> withdrawal = withdrawFromRequest(s);
             if (withdrawal.isPresent()) {
                 return withdrawal;
             }
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
+            return s.releaseKey(
+                    Optional.empty(),
                     "released the leader key: promotion failed" + s.lastFailure(TaskKind.PROMOTE),
                     s.lettingOthersRace().withoutFailure(TaskKind.PROMOTE));
         }
         if (s.memory().failure(TaskKind.PRE_PROMOTE).isPresent()) {
             String why = "Promotion cancelled because the pre-promote script failed";
-            return undoRequest(s, why)
-                    .or(() -> s.then(new Action.ReleaseLeadership(Optional.empty()), why, s.lettingOthersRace()));
+            return undoRequest(s, why).or(() -> s.releaseKey(Optional.empty(), why, s.lettingOthersRace()));
         }
         Optional<Decision> recheck = ElectionRecheck.releaseUnlessStillWinner(s);
         if (recheck.isPresent()) {
@@ -118,7 +116,7 @@ final class Promotion {
                 s.postgres().wal().timeline().map(Timeline::number).orElse(1L));
         Timeline next = new Timeline(last + 1);
         return s.then(
-                new Action.RecordTimeline(next, Successor.statusVersion(s)),
+                new Action.RecordTimeline(next, PromotionCheck.floorsFor(s, next), Successor.statusVersion(s)),
                 "reserving timeline " + next + " in the DCS before the promotion",
                 s.memory().with(s.memory().promotion().beginning(next)));
     }

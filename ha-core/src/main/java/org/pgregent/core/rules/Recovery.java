@@ -1,17 +1,21 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.KeptCommits;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.TaskView.Divergence;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 
 /** The rules for a non-leader whose PostgreSQL is down or starting, and for waiting out a DCS outage. */
@@ -19,7 +23,12 @@ final class Recovery {
 
     /** The tasks that leave PostgreSQL stopped and after which the agent must start it again. */
     private static final Set<TaskKind> REJOIN_TASKS = Set.of(
-            TaskKind.STOP, TaskKind.CRASH_RECOVERY, TaskKind.CHECK_DIVERGENCE, TaskKind.REWIND, TaskKind.REINITIALIZE);
+            TaskKind.STOP,
+            TaskKind.CRASH_RECOVERY,
+            TaskKind.CHECK_DIVERGENCE,
+            TaskKind.CHECK_COMMITS,
+            TaskKind.REWIND,
+            TaskKind.REINITIALIZE);
 
     /** The number of attempts at crash recovery in a standby cluster. */
     private static final int RECOVERIES_MAX = 3;
@@ -62,9 +71,10 @@ final class Recovery {
             return Optional.empty();
         }
         return s.iLead()
-                ? s.then(
-                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
-                        "removed leader lock because postgres is not running")
+                ? s.releaseKey(
+                        s.postgres().shutdownCheckpoint(),
+                        "removed leader lock because postgres is not running",
+                        s.memory())
                 : s.waitBecause("postgres is not running");
     }
 
@@ -104,7 +114,8 @@ final class Recovery {
         }
         boolean wasPrimary = control.wasPrimary() && !s.postgres().standbySignal();
         if (verdict.equals(Optional.of(Divergence.DIVERGED))) {
-            return (mayHaveDuplicateTimeline(s, control)
+            return keepCommits(s, leader.get(), control)
+                    .or(() -> mayHaveDuplicateTimeline(s, control)
                             ? handleDuplicateTimeline(s, control)
                             : diverged(s, leader.get(), control))
                     .map(decision -> decision.withRemedy(Remedies.DIVERGED));
@@ -176,7 +187,7 @@ final class Recovery {
                         "waiting before the next attempt to start PostgreSQL" + s.lastFailure(TaskKind.START_REPLICA),
                         Duration.ofSeconds(1))
                 : s.start(
-                        new Action.StartReplica(s.wantedUpstream()),
+                        new Action.StartReplica(s.wantedUpstream(), lastTimeline(s)),
                         (s.iLead()
                                         ? "starting as a standby leader because i had the session lock"
                                         : "starting as a secondary")
@@ -203,6 +214,59 @@ final class Recovery {
                 "comparing timelines with leader %s before following it".formatted(leader.name())
                         + s.lastFailure(TaskKind.CHECK_DIVERGENCE),
                 s.memory().with(s.memory().recovery().comparing(s.comparedLeader())));
+    }
+
+    /**
+     * The one check before a rewind or a removal. It returns empty only if this node has no commit that should have
+     * survived. A wrong election thus costs a stopped standby, and not the data.
+     */
+    private static Optional<Decision> keepCommits(Situation s, Upstream leader, Control control) {
+        // Nothing is published about the source. Its failovers are assumed to lose less than two of this site's ttl.
+        KeptCommits kept = s.inStandbyCluster()
+                ? new KeptCommits(List.of(), Optional.of(s.settings().ttl().multipliedBy(2)))
+                : new KeptCommits(s.cluster().evidence().floors().upTo(control.latestTimeline()), Optional.empty());
+        Optional<Boolean> found = Following.lastComparison(s).flatMap(RecoveryMemory.DivergenceResult::hasCommits);
+        if (kept.isEmpty() || found.equals(Optional.of(false))) {
+            return Optional.empty();
+        }
+        if (found.isEmpty()) {
+            String why = "looking for commits that %s lacks, before any WAL is discarded".formatted(leader.name())
+                    + s.lastFailure(TaskKind.CHECK_COMMITS);
+            return s.backingOff(TaskKind.CHECK_COMMITS)
+                    ? s.waitBecause(why, Duration.ofSeconds(1))
+                    : s.start(new Action.CheckCommits(leader, kept), why);
+        }
+        if (s.isForcedCandidate() && !s.backingOff(TaskKind.START_REPLICA)) {
+            return s.start(
+                    new Action.StartReplica(Optional.empty(), Optional.of(control.latestTimeline())),
+                    "manual failover: starting on this node's own timeline" + s.lastFailure(TaskKind.START_REPLICA));
+        }
+        String why =
+                "this node has commits that should have survived and that %s lacks, so its data is kept and PostgreSQL stays stopped"
+                        .formatted(leader.name());
+        String remedy =
+                s.inStandbyCluster() ? Remedies.KEEPS_COMMITS_OF_SOURCE : Remedies.KEEPS_COMMITS.formatted(s.me());
+        return s.waitBecause(why).map(decision -> decision.withRemedy(remedy).withWarning(why + ". " + remedy));
+    }
+
+    /**
+     * Returns the timeline beyond which a standby must not go after a failed start. The archive may have a later one, from
+     * a restore drill for example, on which this node's WAL does not lie.
+     */
+    private static Optional<Timeline> lastTimeline(Situation s) {
+        return s.leaderMember()
+                .filter(leader -> s.leaderIsUp()
+                        && !s.inStandbyCluster()
+                        && s.memory().failure(TaskKind.START_REPLICA).isPresent())
+                .flatMap(MemberView::timeline);
+    }
+
+    /** Returns this node's own timeline if it is to be elected with WAL that a later timeline lacks. */
+    static Optional<Timeline> ownTimeline(Situation s, Control control) {
+        return Optional.of(control.latestTimeline())
+                .filter(own -> s.memory().recovery().keepsCommits()
+                        || s.isFailoverCandidate()
+                                && s.memory().failure(TaskKind.START_REPLICA).isPresent());
     }
 
     private static Optional<Decision> diverged(Situation s, Upstream leader, Control control) {
@@ -259,8 +323,7 @@ final class Recovery {
                         "reinitializing due to diverged timelines: " + describeDuplicateTimeline(control))
                 : s.waitBecause(describeDuplicateTimeline(control)
                         + ", which pg_rewind cannot repair. The data directory is kept: run 'regentctl reinit', or allow"
-                        + " the removal of the data directory in the dynamic configuration. If the other node was this node under a former"
-                        + " name, delete the /history key instead");
+                        + " the removal of the data directory in the dynamic configuration");
     }
 
     private static String describeDuplicateTimeline(Control control) {
@@ -318,13 +381,13 @@ final class Recovery {
         if (recovery.isPresent()) {
             return recovery;
         }
-        if (s.anotherBeganThePresentTimeline() && mayHaveDuplicateTimeline(s, control)) {
+        if (!s.isFailoverCandidate() && s.anotherBeganThePresentTimeline() && mayHaveDuplicateTimeline(s, control)) {
             // Keep PostgreSQL stopped until there is a leader. Two different timelines may have this number, and as a
             // running standby this node might win the election with the wrong one.
             return s.waitBecause(
                     ("this data directory was a primary on timeline %s, which another node began. Either it is a copy of that node, or"
                                     + " two nodes both began timeline %<s; PostgreSQL stays stopped until there is a leader to compare timelines with."
-                                    + " If this node has the only copy of the data, delete the /history key")
+                                    + " If this node has the only copy of the data, run 'regentctl failover --accept-data-loss'")
                             .formatted(control.latestTimeline()));
         }
         return s.backingOff(TaskKind.START_REPLICA)
@@ -332,10 +395,12 @@ final class Recovery {
                         "failed to start postgres" + s.lastFailure(TaskKind.START_REPLICA), Duration.ofSeconds(1))
                 : s.start(
                         // In failsafe mode keep the upstream, because its commits may wait for this standby.
-                        new Action.StartReplica(s.postgres()
-                                .upstream()
-                                .filter(former ->
-                                        !s.node().failsafe().acceptances().isEmpty())),
+                        new Action.StartReplica(
+                                s.postgres().upstream().filter(former -> !s.node()
+                                        .failsafe()
+                                        .acceptances()
+                                        .isEmpty()),
+                                ownTimeline(s, control)),
                         "starting as a secondary" + s.lastFailure(TaskKind.START_REPLICA));
     }
 }

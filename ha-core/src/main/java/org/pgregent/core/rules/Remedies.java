@@ -39,6 +39,10 @@ final class Remedies {
     static final String DIVERGED =
             "If you cannot fix the cause, replace this node's data with 'regentctl reinit'. Back up the data directory first if it may have commits that the leader lacks.";
 
+    static final String KEEPS_COMMITS =
+            "To continue with this node's commits and lose the leader's, run 'regentctl failover --candidate %s --accept-data-loss'. To discard them, run 'regentctl reinit'.";
+    static final String KEEPS_COMMITS_OF_SOURCE =
+            "To continue with this site's commits, run 'regentctl promote-cluster'. To discard them, run 'regentctl reinit'.";
     static final String DIVERGED_FROM_SOURCE =
             "This node has WAL that the source lacks, so it cannot replicate. Enable postgresql.use_pg_rewind, or replace its data with 'regentctl reinit'.";
 
@@ -46,7 +50,7 @@ final class Remedies {
             "Check postgresql.authentication.superuser, pg_hba.conf and max_connections; 'regentctl reload' makes the agent use a changed password. Until the agent can connect, it does not manage slots or synchronous standbys.";
 
     static final String FAILSAFE =
-            "Start a member of the /failsafe key. If the former primary is certainly down, you can delete that key instead.";
+            "Start a member of the /failsafe key. If the former primary is certainly down, run 'regentctl failover' instead.";
 
     static final String PROMOTION = SERVER_LOG + " To let another member become the leader, stop this agent.";
 

@@ -16,6 +16,7 @@ import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.FormerPrimary;
 import org.pgregent.core.race.Objection;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Race;
 import org.pgregent.core.race.Verdict;
 
@@ -42,7 +43,7 @@ final class RequestedElection {
         if (s.paused() && !request.names(s.me())) {
             return Optional.empty();
         }
-        Verdict verdict = Race.evaluateRequest(s);
+        Verdict verdict = PromotionCheck.evaluate(s, true);
         if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
                     new Action.ProbeMembers(query.members()),
@@ -51,7 +52,13 @@ final class RequestedElection {
         } else if (verdict instanceof Verdict.Wait wait) {
             return s.waitBecause(request.description() + ": " + wait.reason(), wait.atMost());
         } else if (verdict instanceof Verdict.Lost lost) {
-            return wait(request, s, lost.reason());
+            return lost.instead()
+                    .flatMap(better -> s.then(
+                            new Action.RewriteFailover(
+                                    request.to(better), pending.get().version()),
+                            "%s: %s, so %s becomes the candidate"
+                                    .formatted(request.description(), lost.reason(), better)))
+                    .or(() -> wait(request, s, lost.reason()));
         }
         return request.names(s.me()) ? asCandidate(s, pending.get()) : asNonCandidate(s, pending.get());
     }
@@ -74,7 +81,7 @@ final class RequestedElection {
 
     /** After the DCS has lost its data, no node may be elected during the first ttl, so that time does not count. */
     private static boolean isLeaderlessForLong(Situation s) {
-        int ttls = s.cluster().status().isPresent() ? 1 : 2;
+        int ttls = s.cluster().mayHaveLostData() ? 2 : 1;
         return FormerPrimary.leaderlessFor(s).compareTo(s.settings().ttl().multipliedBy(ttls)) > 0;
     }
 
@@ -99,9 +106,8 @@ final class RequestedElection {
             Optional<PeerAnswer> response = s.node().peers().answers().stream()
                     .filter(a -> a.name().value().equals(candidate))
                     .findFirst();
-            Optional<String> limitation = response.map(a -> limitation(s, request, a)
-                            .or(() -> request.isSwitchover() ? Optional.empty() : oldTimeline(s, a)))
-                    .orElse(Optional.of("not reachable"));
+            Optional<String> limitation =
+                    response.map(a -> limitation(s, request, a)).orElse(Optional.of("not reachable"));
             if (limitation.isEmpty()) {
                 return s.waitBecause("%s: to %s, i am %s".formatted(request.description(), candidate, s.me()), SOON);
             }
@@ -134,7 +140,7 @@ final class RequestedElection {
         }
         Optional<String> better = s.node().peers().answers().stream()
                 .filter(a -> !request.isFrom(a.name()))
-                .map(a -> Race.reasonToYield(s, a))
+                .map(a -> Race.reasonToYield(s, s.walEnd().orElseThrow(), a))
                 .flatMap(Optional::stream)
                 .findFirst();
         return better.isPresent()
@@ -149,13 +155,6 @@ final class RequestedElection {
                 .or(() -> request.isFrom(s.me()) && !Race.wouldGetVotes(s, peer)
                         ? Optional.of("unable to reach the quorum")
                         : Optional.empty());
-    }
-
-    /** Detects a failover candidate on an old timeline. It will not promote, so other nodes do not wait for it. */
-    private static Optional<String> oldTimeline(Situation s, PeerAnswer peer) {
-        return Eligibility.checkTimeline(Candidate.of(peer), s.cluster(), s.settings())
-                .filter(objection -> objection.clause() == Objection.Clause.OLD_TIMELINE)
-                .map(Objection::memberPhrase);
     }
 
     private static Optional<Decision> acquireLeaderKey(Situation s, Versioned<FailoverRequest> pending, String why) {
@@ -203,15 +202,7 @@ final class RequestedElection {
      */
     private static Optional<String> formerLeaderMayRun(Situation s, FailoverRequest request) {
         Optional<NodeName> leaderAtRequest = s.memory().handover().request().flatMap(r -> r.leader());
-        boolean requestedWithoutLeader = leaderAtRequest.isEmpty()
-                && s.memory()
-                        .handover()
-                        .request()
-                        .map(r -> r.sinceNanos()
-                                        - s.memory().dcs().leaderlessSince().orElse(r.sinceNanos())
-                                > 0)
-                        .orElse(false);
-        if (requestedWithoutLeader && !request.isSwitchover()) {
+        if (s.wasRequestedWithoutLeader() && !request.isSwitchover()) {
             return Optional.empty();
         }
         Optional<String> former = request.leader().or(() -> leaderAtRequest.map(NodeName::value));

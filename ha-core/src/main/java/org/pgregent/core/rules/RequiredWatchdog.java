@@ -1,7 +1,6 @@
 package org.pgregent.core.rules;
 
 import java.util.Optional;
-import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.TaskKind;
@@ -30,8 +29,8 @@ final class RequiredWatchdog {
                     "Demoting self because watchdog could not be activated" + s.lastFailure(TaskKind.STOP));
         }
         return s.iLead()
-                ? s.then(
-                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
+                ? s.releaseKey(
+                        s.postgres().shutdownCheckpoint(),
                         "Not promoting self because watchdog could not be activated",
                         s.lettingOthersRace())
                 : Optional.empty();

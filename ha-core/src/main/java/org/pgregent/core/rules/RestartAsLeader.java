@@ -1,6 +1,8 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -12,11 +14,16 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
-import org.pgregent.core.race.Race;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Verdict;
 
 /** The rule for a leader whose PostgreSQL is down, starting or unresponsive: restart it or release the leader key. */
 final class RestartAsLeader {
+
+    private static final String RESTORED = "; it may have been restored from a snapshot";
+
+    /** A shorter hang of a network volume is common, and a failover would take as long. */
+    private static final Duration STUCK_MIN = Duration.ofSeconds(15);
 
     private RestartAsLeader() {}
 
@@ -29,7 +36,7 @@ final class RestartAsLeader {
             return unkillable;
         }
         if (s.postgres().process() == Process.RUNNING) {
-            return handleUnresponsive(s);
+            return s.postgres().isPrimary() ? Optional.empty() : handleUnresponsive(s);
         }
         if (s.postgres().process() == Process.STARTING) {
             return releaseIfStandbyStillStarting(s).or(() -> leaderStarting(s));
@@ -54,8 +61,8 @@ final class RestartAsLeader {
         if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s) && !Following.hasDiverged(s))) {
             return startAgain(s);
         }
-        Supplier<Optional<Decision>> release = () -> s.then(
-                new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
+        Supplier<Optional<Decision>> release = () -> s.releaseKey(
+                s.postgres().shutdownCheckpoint(),
                 failed.map(kind -> describeStepDown(s, kind)).orElse("Primary crashed. Failing over."),
                 giveUp(s));
         // An elected standby needs no successor: a stopped former primary becomes a candidate only after the release.
@@ -63,7 +70,7 @@ final class RestartAsLeader {
             return release.get();
         }
         // If HA cycles are slow, every answer is stale when it is read. Querying again must not prevent the next start.
-        if (Race.checkForSuccessor(s) instanceof Verdict.QueryMembers
+        if (PromotionCheck.forSuccessor(s) instanceof Verdict.QueryMembers
                 && !s.node()
                         .peers()
                         .since(
@@ -125,8 +132,8 @@ final class RestartAsLeader {
         if (neverWrote && unresponsiveFor(s).compareTo(s.settings().retryTimeout()) > 0) {
             // No successor is needed: a stopped former primary becomes a candidate only after the key is released. A
             // standby leader is different, because it does its work without a promotion.
-            Supplier<Optional<Decision>> release = () -> s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
+            Supplier<Optional<Decision>> release = () -> s.releaseKey(
+                    Optional.empty(),
                     "released the leader key: PostgreSQL does not respond, and its promotion has not begun",
                     giveUp(s));
             return s.inStandbyCluster() ? Successor.ifSuccessorExists(s, release) : release.get();
@@ -189,8 +196,8 @@ final class RestartAsLeader {
                         && s.iLead()
                         && s.postgres().isStartingStandby()
                         && !s.node().promotionRequested()
-                ? s.then(
-                        new Action.ReleaseLeadership(Optional.empty()),
+                ? s.releaseKey(
+                        Optional.empty(),
                         "released the leader key: the standby did not accept connections within primary_start_timeout",
                         giveUp(s))
                 : Optional.empty();
@@ -234,6 +241,47 @@ final class RestartAsLeader {
         return s.cluster().timeline().map(control.latestTimeline()::isBefore).orElse(false);
     }
 
+    /** Hands the decision to an election if this node's disk has returned to an earlier state. */
+    private static Optional<Decision> checkWal(Situation s) {
+        Verdict verdict = PromotionCheck.beforeRestart(s);
+        String why = "not starting as primary before the members have reported their WAL positions";
+        if (verdict instanceof Verdict.QueryMembers query) {
+            return s.then(new Action.ProbeMembers(query.members()), why);
+        } else if (verdict instanceof Verdict.Wait wait) {
+            return s.waitBecause(why, wait.atMost());
+        }
+        return verdict instanceof Verdict.Lost lost
+                ? s.releaseKey(Optional.empty(), "released the leader key: " + lost.reason() + RESTORED, giveUp(s))
+                : Optional.empty();
+    }
+
+    /** Stops a primary that was started from, or has returned to, an earlier state of its disk. */
+    static Optional<Decision> stopRestoredPrimary(Situation s) {
+        return PromotionCheck.checkRunningPrimary(s)
+                .filter(why -> !s.node().isRunning(TaskKind.STOP) && !s.systemIdMismatch() && !s.inStandbyCluster())
+                .flatMap(why -> s.start(new Action.StopPostgres(true), "demoting self: " + why + RESTORED));
+    }
+
+    /**
+     * Fails over from a primary that answers queries but cannot write WAL. Its processes may be unable to exit, so the lease
+     * is left to expire unless they do.
+     */
+    static Optional<Decision> diskHangs(Situation s) {
+        Duration limit = Collections.max(List.of(s.settings().primaryStartTimeout(), STUCK_MIN));
+        return s.memory()
+                .leader()
+                .stuckFor(s.now())
+                .filter(stuck ->
+                        stuck.compareTo(limit) >= 0 && s.iLead() && !s.node().isRunning(TaskKind.STOP))
+                .flatMap(stuck -> Successor.ifSuccessorExists(
+                        s,
+                        () -> s.start(
+                                new Action.StopPostgres(true),
+                                "PostgreSQL has been unable to write WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
+                                        .formatted(stuck.toSeconds()),
+                                Handover.abandon(s).with(s.memory().leader().lettingLeaseExpire()))));
+    }
+
     private static Optional<Decision> startAgain(Situation s) {
         Control control = s.postgres().control().orElse(null);
         if (control == null) {
@@ -245,13 +293,17 @@ final class RestartAsLeader {
         boolean asPrimary = control.wasPrimary() && !s.postgres().standbySignal();
         if (asPrimary && s.anotherBeganThePresentTimeline() && isOnOlderTimeline(s, control)) {
             // Another node has been the leader since, and this node lacks its commits; see docs/adr/0005.
-            return s.then(
-                    new Action.ReleaseLeadership(Optional.empty()),
+            return s.releaseKey(
+                    Optional.empty(),
                     "released the leader key: this node was a primary on timeline %s, but the cluster is on timeline %s"
                             .formatted(
                                     control.latestTimeline(),
                                     s.cluster().timeline().orElseThrow()),
                     giveUp(s));
+        }
+        Optional<Decision> refusal = asPrimary ? checkWal(s) : Optional.empty();
+        if (refusal.isPresent()) {
+            return refusal;
         }
         TaskKind kind = asPrimary ? TaskKind.START_PRIMARY : TaskKind.START_REPLICA;
         if (s.backingOff(kind)) {
@@ -260,7 +312,7 @@ final class RestartAsLeader {
         }
         if (!asPrimary) {
             return s.start(
-                    new Action.StartReplica(Optional.empty()),
+                    new Action.StartReplica(Optional.empty(), Recovery.ownTimeline(s, control)),
                     "starting as readonly because i had the session lock" + s.lastFailure(kind));
         }
         if (!s.guardCovers()) {

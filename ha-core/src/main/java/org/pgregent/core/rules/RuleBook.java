@@ -25,15 +25,17 @@ public final class RuleBook {
                     rule(
                             "in maintenance mode, stop a standby that is being promoted without the leader key",
                             Fencing::becomingPrimaryInPause),
+                    rule(
+                                    "the primary has lost WAL that it had published: stop it",
+                                    RestartAsLeader::stopRestoredPrimary)
+                            .notInPause(),
+                    rule("the lease is back during the shutdown: do not wait for the standbys", Fencing::leaseIsBack)
+                            .notInPause(),
                     rule("the leader's guard is not running: start a new guard, or step down", Fencing::guardLost)
                             .notInPause()),
             ruleGroup(
                     "Failsafe mode: the primary cannot reach the DCS",
                     always -> true,
-                    rule(
-                                    "a member did not accept the failsafe request: stop this primary",
-                                    FailsafeLeader::demoteIfNotAccepted)
-                            .notInPause(),
                     rule(
                                     "the primary sends a failsafe request to all members in the /failsafe key",
                                     FailsafeLeader::sendRequests)
@@ -75,9 +77,6 @@ public final class RuleBook {
                     "Agent shutdown, and the last step of a switchover",
                     always -> true,
                     rule(
-                            "synchronous mode: a leader that leaves without checking the candidate cancels a failover request",
-                            FailoverWithoutPrimary::cancelUnchecked),
-                    rule(
                             "the agent is shutting down: stop PostgreSQL, then release the leader key",
                             Shutdown::requested),
                     rule("the leader key is released once another member has all WAL", Handover::afterShutdown)),
@@ -107,6 +106,10 @@ public final class RuleBook {
                     rule(
                                     "a failover was requested while the leader's PostgreSQL is down or hanging: step down immediately",
                                     FailoverWithoutPrimary::requested)
+                            .notInPause(),
+                    rule(
+                                    "the primary's disk hangs: stop it, so that another member takes over",
+                                    RestartAsLeader::diskHangs)
                             .notInPause(),
                     rule("a task is running: wait for it to finish", RunningTask::inProgress)),
             ruleGroup(
@@ -221,7 +224,8 @@ public final class RuleBook {
                             Following::wrongUpstream),
                     rule(
                             "a standby that does not stream compares its timeline with the leader's",
-                            Following::notStreaming)),
+                            Following::notStreaming),
+                    rule("a standby finds out which of the absent members are silent", Following::queryAbsentMembers)),
             ruleGroup(
                     "Housekeeping",
                     always -> true,

@@ -13,14 +13,17 @@ import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.PostgresView.Probe;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.PromotionCheck;
 
 /**
- * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL.
+ * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL or, in asynchronous mode, is within maximum_lag_on_failover.
  * Otherwise the key stays until its lease expires, so that this node continues as primary if it returns in time.
  */
 final class Shutdown {
@@ -32,6 +35,9 @@ final class Shutdown {
 
     /** A third of Kubernetes' default grace period. No synchronous standby is replaced during this wait. */
     private static final Duration CHECKPOINT_TIMEOUT = Duration.ofSeconds(10);
+
+    /** The time for a standby to flush the WAL that it has received. */
+    private static final Duration LAST_WAL_TIMEOUT = Duration.ofSeconds(1);
 
     private Shutdown() {}
 
@@ -59,9 +65,10 @@ final class Shutdown {
             return waitForDcs(s);
         }
         return s.iLead()
-                ? s.then(
-                        new Action.ReleaseLeadership(s.postgres().shutdownCheckpoint()),
-                        "agent shutdown: PostgreSQL is stopped, releasing the leader key")
+                ? s.releaseKey(
+                        s.postgres().shutdownCheckpoint(),
+                        "agent shutdown: PostgreSQL is stopped, releasing the leader key",
+                        s.memory())
                 : Drain.awaitResume(s)
                         .or(() -> s.then(
                                 new Action.Exit(0, "PostgreSQL is stopped; the agent is exiting"),
@@ -206,12 +213,37 @@ final class Shutdown {
         Optional<NodeName> successor =
                 answered ? Successor.firstWithAllWal(s, candidates, control.get()) : Optional.empty();
         if (successor.isPresent()) {
-            return s.then(
-                    new Action.ReleaseAtPosition(control.get().checkpoint(), Successor.statusVersion(s)),
+            return s.releaseKeyAfter(
+                    control.get(),
                     "agent shutdown: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(successor.get(), control.get().checkpoint()));
+                            .formatted(successor.get(), control.get().checkpoint()),
+                    s.memory());
         }
+        // Without synchronous mode, the next leader would lack the same WAL after the lease has expired.
+        boolean answeredAfterStop = !stopping
+                && s.node()
+                        .peers()
+                        .areFresh(
+                                s.node()
+                                        .task()
+                                        .flatMap(TaskView::endedNanos)
+                                        .orElse(confirming.get().sinceNanos()),
+                                s.now());
+        Optional<NodeName> lagging = candidates.stream()
+                .filter(name -> answeredAfterStop && !s.settings().sync().isOn() && anyRuns(s, List.of(name)))
+                .map(name -> Successor.answer(s, name))
+                .filter(answer -> PromotionCheck.wouldPass(s, answer, false)
+                        && !PromotionCheck.lagsAfterRelease(s, Candidate.of(answer)))
+                .map(PeerAnswer::name)
+                .findFirst();
         Duration waited = s.now().since(confirming.get().sinceNanos());
+        if (lagging.isPresent() && waited.compareTo(LAST_WAL_TIMEOUT) > 0) {
+            return s.releaseKey(
+                    control.map(Control::checkpoint),
+                    "agent shutdown: %s is within maximum_lag_on_failover: releasing the leader key"
+                            .formatted(lagging.get()),
+                    s.memory());
+        }
         if (!stopping && (waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0 || !anyRuns(s, candidates))) {
             return exitKeepingLeaderKey(
                     s,

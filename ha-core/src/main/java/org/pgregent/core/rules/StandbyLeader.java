@@ -36,8 +36,7 @@ final class StandbyLeader {
      * from the source. The candidate's position is published, so that it is not required to have more.
      */
     static Optional<Decision> handOver(Situation s, FailoverRequest request, NodeName candidate) {
-        return s.then(
-                new Action.ReleaseLeadership(Successor.answer(s, candidate).position()),
-                request.description() + ": demoting myself");
+        return s.releaseKey(
+                Successor.answer(s, candidate).position(), request.description() + ": demoting myself", s.memory());
     }
 }

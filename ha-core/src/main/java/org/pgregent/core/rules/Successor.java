@@ -18,7 +18,7 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
-import org.pgregent.core.race.Race;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Verdict;
 
 /** Finds the members that could take over in a switchover or agent shutdown, and those that have all WAL. */
@@ -48,7 +48,7 @@ final class Successor {
 
     /** Queries the members, and returns the {@code stepDown} decision only if one of them can become the leader. */
     static Optional<Decision> ifSuccessorExists(Situation s, Supplier<Optional<Decision>> stepDown) {
-        Verdict verdict = Race.checkForSuccessor(s);
+        Verdict verdict = PromotionCheck.forSuccessor(s);
         if (verdict instanceof Verdict.QueryMembers query) {
             return s.then(
                     new Action.ProbeMembers(query.members()),
@@ -155,8 +155,7 @@ final class Successor {
         boolean covered = s.settings().sync().stopTimeout().isPresent()
                 && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
         return covered
-                ? s.then(
-                        new Action.ReleaseLeadership(Optional.empty()),
+                ? s.releaseKey(
                         "PostgreSQL did not shut down within primary_stop_timeout: releasing the leader key, so that a synchronous standby can take over")
                 : Optional.empty();
     }

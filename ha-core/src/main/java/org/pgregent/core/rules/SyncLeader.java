@@ -18,8 +18,7 @@ import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.core.race.Race;
-import org.pgregent.core.race.Verdict;
+import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.sync.SyncPlanner;
 import org.pgregent.core.sync.SyncPlanner.Step;
 import org.pgregent.core.sync.SyncStandbySelector;
@@ -118,12 +117,9 @@ final class SyncLeader {
      * there, could win a later election although it lacks the commits made on this node.
      */
     private static Optional<Decision> claim(Situation s, SyncView sync) {
-        Verdict verdict = Race.checkBeforeSyncClaim(s);
-        if (verdict instanceof Verdict.Lost && s.isFailoverCandidate()) {
-            return claimAlone(s, sync);
-        }
-        return ElectionRecheck.blockUnlessWon(s, verdict)
-                .or(() -> write(s, sync.claimedBy(s.me()), "updating the /sync key before the promotion"));
+        return s.isFailoverCandidate() && PromotionCheck.mayLackCommits(s)
+                ? claimAlone(s, sync)
+                : write(s, sync.claimedBy(s.me()), "updating the /sync key before the promotion");
     }
 
     /**
@@ -142,8 +138,8 @@ final class SyncLeader {
 
     private static Optional<Decision> giveUp(Situation s, TaskKind failed) {
         String why = failed.description() + s.lastFailure(failed);
-        Optional<Decision> release = s.then(
-                new Action.ReleaseLeadership(Optional.empty()),
+        Optional<Decision> release = s.releaseKey(
+                Optional.empty(),
                 "released the leader key: " + why,
                 s.lettingOthersRace().withoutFailure(failed));
         // A request is undone first, or its candidate would be elected again; in pause, no other member would be.

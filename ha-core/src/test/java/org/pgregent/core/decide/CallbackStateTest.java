@@ -13,6 +13,7 @@ import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -105,7 +106,9 @@ class CallbackStateTest {
                 known.sync(),
                 known.failsafe(),
                 known.history(),
-                Optional.empty());
+                Optional.empty(),
+                Evidence.NONE,
+                false);
     }
 
     private static NodeView node(String observed) {

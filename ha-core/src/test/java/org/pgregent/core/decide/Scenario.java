@@ -10,11 +10,15 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.Floors.Floor;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.LeaseView;
@@ -39,12 +43,15 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.WalEnd;
 
 /**
  * The inputs of one HA cycle of node n1, parsed from text. The first token of each line names the input:
  *
  * <pre>
  * cluster leader=n2 init=ID optime=100 history=1/n2
+ *     floor=90/2                 the published floor and its timeline (memory floor=90/2 optime=100: the saved one)
+ *     accept-loss                the failover request accepts the loss of commits
  *     unreachable                the DCS is unreachable
  *     leader=NAME/other          the leader key is not attached to this node's lease
  *     failover=n1/n2@+60s        leader/candidate, both optional, and the scheduled time
@@ -175,7 +182,8 @@ final class Scenario {
         DynamicConfig given = cluster.config().map(Versioned::value).orElse(new DynamicConfig(config));
         Settings settings = Settings.from(given, Duration.ofSeconds(20));
         Now now = new Now(NOW, WALL, 0);
-        return decider.decide(cluster, nodeView(postgres(settings)), settings, now, memoryNow());
+        NodeView own = nodeView(postgres(settings));
+        return decider.decide(cluster.correctedBy(cluster.evidence(), own), own, settings, now, memoryNow());
     }
 
     private void settings(Tokens line) {
@@ -270,7 +278,9 @@ final class Scenario {
                 cluster.get("sync").map(SyncTokens::key),
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history),
-                cluster.get("drain").map(leader -> new Versioned<>(new DrainKey(leader, DRAIN_TIMEOUT), "v-drain")));
+                cluster.get("drain").map(leader -> new Versioned<>(new DrainKey(leader, DRAIN_TIMEOUT), "v-drain")),
+                evidence(),
+                false);
         return cluster.has("unreachable") ? view.unreachable("the store does not answer") : view;
     }
 
@@ -308,7 +318,38 @@ final class Scenario {
         cluster.get("failover-slot").ifPresent(slot -> fields.put(StatusView.FAILOVER_SLOTS, List.of(slot)));
         cluster.get("catalog-xmin").ifPresent(slots -> fields.put(StatusView.CATALOG_XMIN, tags(slots)));
         cluster.get("standby-led").ifPresent(last -> fields.put(StatusView.STANDBY_LEADER, "after-timeline-" + last));
+        // A primary keeps its floor up to date, unless the scenario is about that.
+        if (!cluster.has("patroni-status")
+                && (cluster.has("floor")
+                        || node.has("primary") && !fields.isEmpty() && !config.containsKey("standby_cluster"))) {
+            fields.put(
+                    StatusView.FLOORS,
+                    StatusView.floorsField(
+                            floors(cluster),
+                            Optional.of(new SystemId(ID)),
+                            cluster.number("optime").map(Lsn::new)));
+        }
         return fields.isEmpty() ? Optional.empty() : Optional.of(new Versioned<>(new StatusView(fields), "v-status"));
+    }
+
+    /** Parses {@code floor=90/2}, a floor on timeline 2. The default is the one that a primary would have published. */
+    private Floors floors(Tokens line) {
+        boolean synchronous = config.containsKey("synchronous_mode");
+        Lsn written = new Lsn(line.number("optime").orElse(100L));
+        String[] parts = line.get("floor")
+                .orElse((synchronous ? written.bytes() : 0) + "/"
+                        + node.number("tl").orElse(1L))
+                .split("/");
+        Timeline timeline = new Timeline(parts.length > 1 ? Long.parseLong(parts[1]) : 1);
+        return new Floors(List.of(new Floor(timeline, new Lsn(Long.parseLong(parts[0])), written, synchronous)), 0);
+    }
+
+    private Evidence evidence() {
+        SortedMap<String, String> known = new TreeMap<>();
+        Stream.concat(memory.get("lastLeader").stream(), memory.get("knows").stream())
+                .forEach(name -> known.put(name, "http://" + name + ":8008/patroni"));
+        return new Evidence(
+                Optional.of(new SystemId(ID)), memory.has("floor") ? floors(memory) : Floors.NONE, known, 0);
     }
 
     private Optional<Versioned<String>> initialize() {
@@ -348,7 +389,8 @@ final class Scenario {
                         Optional.of(names[0]).filter(n -> !n.isEmpty()),
                         Optional.of(names[1]).filter(n -> !n.isEmpty()),
                         at,
-                        !cluster.has("no-drain")),
+                        !cluster.has("no-drain"),
+                        cluster.has("accept-loss")),
                 "v-failover");
     }
 
@@ -480,8 +522,13 @@ final class Scenario {
                                 node.has("low-parameters")
                                         ? Optional.of("max_connections = 200, here 100")
                                         : Optional.empty(),
-                                node.number("newest-tl").map(Timeline::new))
+                                node.number("newest-tl").map(Timeline::new),
+                                PostgresView.Disk.UNKNOWN)
                         : PostgresView.Wal.UNKNOWN;
+        wal = wal.with(new PostgresView.Disk(
+                node.number("wal-end").map(end -> new WalEnd(timeline.orElse(new Timeline(1)), new Lsn(end))),
+                false,
+                node.has("writers-wait")));
         boolean data = dir == PostgresView.DataDir.PRESENT;
         return new PostgresView(
                 dir,
@@ -649,7 +696,11 @@ final class Scenario {
                         memory.number("received")
                                 .map(lsn -> new RaceMemory.Received(
                                         new Lsn(lsn), ago("receivedFor").orElse(NOW))),
-                        Optional.empty()),
+                        Optional.empty(),
+                        !memory.has("notElected"),
+                        memory.get("silent")
+                                .map(name -> Map.of(new NodeName(name), new RaceMemory.Asked(NOW, true)))
+                                .orElse(Map.of())),
                 promotionMemory(),
                 handoverMemory(),
                 new DrainMemory(
@@ -691,6 +742,7 @@ final class Scenario {
                 false,
                 ago("broken"),
                 new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
+                memory.number("stuckAt").map(Lsn::new),
                 false,
                 new TreeMap<>());
     }
@@ -699,8 +751,7 @@ final class Scenario {
         return new PromotionMemory(
                 memory.number("decided")
                         .map(lsn -> new PromotionMemory.Check(
-                                Optional.of(new PromotionMemory.WalEnd(new Timeline(1), new Lsn(lsn))),
-                                memory.has("retried"))),
+                                Optional.of(new WalEnd(new Timeline(1), new Lsn(lsn))), memory.has("retried"))),
                 memory.number("next").map(Timeline::new),
                 memory.has("allowed"),
                 false);
@@ -712,7 +763,11 @@ final class Scenario {
                 .map(parts -> new HandoverMemory.SeenRequest(
                         "v-failover",
                         NOW - seconds(parts[0]).toNanos(),
-                        parts.length > 1 ? Optional.of(new NodeName(parts[1])) : Optional.empty()));
+                        parts.length > 1 ? Optional.of(new NodeName(parts[1])) : Optional.empty(),
+                        parts.length == 1
+                                && memory.time("leaderless")
+                                        .filter(time -> time.compareTo(seconds(parts[0])) > 0)
+                                        .isPresent()));
         Optional<HandoverMemory.Progress> progress = memory.get("handover")
                 .map(text -> text.split("/"))
                 .map(parts -> new HandoverMemory.Progress(
@@ -734,7 +789,8 @@ final class Scenario {
                                         .map(known -> new Timeline(Long.parseLong(known)))),
                         TaskView.Divergence.valueOf(parts[2]),
                         ago("judged").orElse(NOW),
-                        memory.has("restarted")));
+                        memory.has("restarted"),
+                        memory.get("commits").map("kept"::equals)));
     }
 
     private RestartMemory restartMemory() {

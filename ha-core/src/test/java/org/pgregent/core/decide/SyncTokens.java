@@ -12,6 +12,7 @@ import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.WalEnd;
 
 /**
  * Parses the tokens of a {@link Scenario} that describe synchronous replication:
@@ -55,7 +56,13 @@ final class SyncTokens {
                 .ifPresent(name ->
                         senders.add(new SyncState.Sender(99, name, Optional.empty(), new Lsn(100), new Lsn(100))));
         return new SyncState(
-                names(node), senders, node.has("waiting") ? 1 : 0, node.has("held"), node.has("fresh"), false);
+                names(node),
+                senders,
+                node.has("waiting") ? 1 : 0,
+                node.has("held"),
+                node.has("fresh"),
+                false,
+                node.has("bad-auto-conf"));
     }
 
     private static SyncState.Sender sender(int pid, String name, Tokens node) {
@@ -81,7 +88,7 @@ final class SyncTokens {
         List<SyncState.Sender> senders = names(node).standbys().stream()
                 .map(name -> sender(1, name, node))
                 .toList();
-        SyncState first = new SyncState(names(node), senders, 1, false, false, false);
+        SyncState first = new SyncState(names(node), senders, 1, false, false, false, false);
         return new SilentStandbys(
                 ago(memory, "stalled")
                         .map(since -> new SilentStandbys.Stall(new SilentStandbys.Position(since, end), first)),
@@ -94,7 +101,7 @@ final class SyncTokens {
         return new StandbyMemory(
                 ago(memory, "leaving"),
                 Optional.empty(),
-                memory.number("goal").map(lsn -> new PromotionMemory.WalEnd(new Timeline(1), new Lsn(lsn))));
+                memory.number("goal").map(lsn -> new WalEnd(new Timeline(1), new Lsn(lsn))));
     }
 
     private static Optional<Long> ago(Tokens memory, String token) {

@@ -18,6 +18,8 @@ final class DataLossCheck {
     /** Whether standbys had received the last write, but an operator shut them all down before the election ended. */
     private boolean successorsStopped;
 
+    private boolean releasedWithLag;
+
     /**
      * The former leader's last published LSN, copied from the /status key when the leader key was last acquired. A copy
      * is needed because a delayed write of the former leader may still change the /status key.
@@ -32,12 +34,18 @@ final class DataLossCheck {
         return last;
     }
 
+    /** Records that the leader has released its key for a successor that lacks some WAL, but not too much. */
+    void releasedWithLag() {
+        releasedWithLag = true;
+    }
+
     void forget() {
         last = Optional.empty();
     }
 
     void acknowledged(SimNode primary, Point wal) {
         last = Optional.of(wal);
+        releasedWithLag = false;
         lastPrimary = primary;
     }
 
@@ -95,6 +103,7 @@ final class DataLossCheck {
         // In asynchronous mode, the election does not wait for a successor that the operator has stopped as well.
         if (!leaseExpired
                 && !successorsStopped
+                && !releasedWithLag
                 && cluster.setup().hasOnlyHarmlessFaults()
                 && !cluster.setup().isQuiet()
                 && !node.tags().noStream()) {

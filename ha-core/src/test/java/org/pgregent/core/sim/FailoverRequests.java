@@ -55,6 +55,8 @@ final class FailoverRequests {
     /** The node that last acquired the leader key, if it did so outside a pause for a switchover without a candidate. */
     private Optional<SimNode> switchoverWinner = Optional.empty();
 
+    private boolean acceptsNextLoss;
+    private long lossAcceptedAt = -1000 * SECOND;
     private int handovers;
     private int completed;
 
@@ -157,7 +159,11 @@ final class FailoverRequests {
             case 0 -> write(Optional.empty(), Optional.empty(), Optional.empty());
             case 1 -> write(Optional.of(candidate), Optional.of(leader.get()), Optional.empty());
             case 2 -> write(leader, Optional.of("n9"), Optional.empty());
-            case 3, 4 -> write(Optional.empty(), Optional.of(candidate), Optional.empty());
+            case 3, 4 -> {
+                acceptsNextLoss = !cluster.setup().hasOnlyHarmlessFaults()
+                        && cluster.scheduler().now() % 4 == 0;
+                write(Optional.empty(), Optional.of(candidate), Optional.empty());
+            }
             case 5, 6 -> write(leader, Optional.empty(), Optional.empty());
             case 7 -> {
                 long in = random.nextLong(60 * SECOND);
@@ -171,11 +177,12 @@ final class FailoverRequests {
 
     /**
      * Requests a failover to a random node while there is no leader. In maintenance mode the request is skipped if a
-     * primary may still be running, because the guard process would not stop that primary.
+     * primary may still be running, because the guard process would not stop that primary. The same holds if a node is not in the /failsafe key: the operator then vouches that no primary runs.
      */
     private void withoutLeader(SplittableRandom random) {
         boolean mayRun = cluster.nodes().stream().anyMatch(n -> n.postgres().isPrimaryOrBecoming());
-        if (cluster.setup().hasOnlyHarmlessFaults() || cluster.operator().isPaused() && mayRun) {
+        boolean unlisted = cluster.nodes().stream().anyMatch(cluster.failsafe()::isOutside);
+        if (cluster.setup().hasOnlyHarmlessFaults() || (cluster.operator().isPaused() || unlisted) && mayRun) {
             return;
         }
         List<SimNode> nodes = cluster.nodes();
@@ -205,6 +212,18 @@ final class FailoverRequests {
         }
     }
 
+    /** Whether an operator has used --accept-data-loss within three ttls, the longest delay of a write. */
+    boolean acceptsLoss() {
+        return cluster.dcs().text(KEY).orElse("").contains("regent_accept_data_loss")
+                || cluster.scheduler().now() - lossAcceptedAt
+                        < 3 * cluster.operator().longestTtl().toNanos();
+    }
+
+    void forceFailoverTo(SimNode candidate) {
+        acceptsNextLoss = true;
+        failOverTo(candidate);
+    }
+
     void failOverTo(SimNode candidate) {
         write(Optional.empty(), Optional.of(candidate.name()), Optional.empty());
     }
@@ -222,6 +241,11 @@ final class FailoverRequests {
         leader.ifPresent(name -> json.put("leader", name));
         candidate.ifPresent(name -> json.put("member", name));
         at.ifPresent(time -> json.put("scheduled_at", time));
+        if (acceptsNextLoss) {
+            json.put("regent_accept_data_loss", "true");
+            lossAcceptedAt = cluster.scheduler().now();
+        }
+        acceptsNextLoss = false;
         cluster.trace()
                 .add(
                         "operator",
@@ -247,8 +271,7 @@ final class FailoverRequests {
      * A write that the DCS has delayed may have been sent, at {@code sentAt}, before the shutdown began.
      */
     void released(SimNode old, long sentAt) {
-        old.agent().flatMap(SimAgent::leavesDuringFailoverTo).ifPresent(candidate -> cluster.syncGuarantee()
-                .releasedFor(cluster.node(candidate)));
+
         boolean shuttingDown = old.shutsDownWithSuccessor(sentAt);
         boolean wrote = WRITERS.contains(old.postgres().control);
         // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a
@@ -268,6 +291,16 @@ final class FailoverRequests {
         boolean received = cluster.nodes().stream()
                 .filter(n -> n != old && candidate.map(n.name()::equals).orElse(true))
                 .anyMatch(n -> n.postgres().wal != null && end.isPrefixOf(n.postgres().wal));
+        // As in Patroni, an agent that exits in asynchronous mode needs only a successor within
+        // maximum_lag_on_failover.
+        if (down
+                && !received
+                && shuttingDown
+                && !old.handsOver()
+                && !cluster.syncGuarantee().isActive()) {
+            cluster.ledger().releasedWithLag();
+            return;
+        }
         if (!down || !received) {
             cluster.violated(
                     Invariant.LOSSLESS_SWITCHOVER,

@@ -76,6 +76,18 @@ enum Fault {
     SLOW_DCS,
     /** An operator turns the cluster into a standby cluster of another site, and later promotes it again. */
     SITE_MOVE,
+    /** A machine returns to an earlier image of its disk. This and the next five faults are in {@link Setbacks}. */
+    DISK_RESTORED,
+    /** The DCS returns to a snapshot. */
+    DCS_RESTORED,
+    /** An agent is started with the address of another DCS. */
+    SECOND_DCS,
+    /** An agent is started with another scope. */
+    SCOPE_CHANGED,
+    /** The primary is lost, and a standby cannot replay the last WAL that it has received. */
+    DAMAGED_WAL,
+    /** Writes to the primary's disk hang, while it still answers queries. */
+    DISK_HANGS,
     /**
      * The agent, PostgreSQL and the guard are frozen for a long time. No software on that machine can react, so the
      * safety guarantees exclude this fault.

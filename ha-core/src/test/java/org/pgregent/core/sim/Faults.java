@@ -183,6 +183,8 @@ final class Faults {
             case DCS_WIPED -> mistakes.wipeDcs();
             case LOGICAL_SLOT -> cluster.operator().setLogicalSlot(random.nextInt(6) != 0);
             case SITE_MOVE -> cluster.otherSite().inject(until);
+            case DISK_RESTORED, DCS_RESTORED, SECOND_DCS, SCOPE_CHANGED, DAMAGED_WAL, DISK_HANGS ->
+                cluster.setbacks().inject(fault, victim);
             case FOREIGN_DATA_DIR -> mistakes.replaceDataDirectory(node);
             case DATA_DIR_UNREADABLE ->
                 traceAndRun(
@@ -464,7 +466,8 @@ final class Faults {
     void pause() {
         if (!cluster.operator().isPauseSet()
                 && cluster.ledger().hadLeader()
-                && !cluster.otherSite().isMoving()) {
+                && !cluster.otherSite().isMoving()
+                && !cluster.setbacks().isUnderWay()) {
             if (cluster.operator().pause()) {
                 cluster.scheduler().after(20 * SECOND + random.nextLong(100 * SECOND), () -> cluster.operator()
                         .resumeCarefully(this::resume));

@@ -44,6 +44,11 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String SYNC_KEPT = "no-synchronous-commit-is-lost";
     static final String SYNC_COVERS = "every-sync-quorum-has-every-commit";
     static final String SYNC_ELECTS = "sync-quorum-can-elect-a-leader";
+    static final String NOT_BELOW_THE_FLOOR = "no-primary-below-the-floor";
+    /** No agent discards the last copy of a commit below the published floor, unless an operator accepted that. */
+    static final String LAST_COPY_KEPT = "last-copy-of-a-commit-is-kept";
+
+    static final String HANGING_DISK_FAILS_OVER = "hanging-disk-fails-over";
     static final String UNRESPONSIVE_STANDBY_REPLACED = "unresponsive-synchronous-standby-is-replaced";
     static final String STRICT_ON_TWO = "strict-mode-exposes-only-replicated-commits";
 
@@ -63,7 +68,7 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
 
     void check(SimCluster cluster) {
         Optional<String> violation = broken.apply(cluster);
-        if (violation.isPresent()) {
+        if (violation.isPresent() && !cluster.setbacks().suspends(name)) {
             throw new Violation(name, violation.get());
         }
     }

@@ -20,6 +20,7 @@ import org.pgregent.core.decide.RaceMemory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.rules.RuleBook;
 import org.pgregent.core.sim.Branch.Point;
@@ -148,7 +149,13 @@ class KnownBugsTest {
     }
 
     private static RaceMemory forgettingUpstream(RaceMemory race) {
-        return new RaceMemory(race.noRaceUntil(), race.acquiredForRequest(), race.received(), Optional.empty());
+        return new RaceMemory(
+                race.noRaceUntil(),
+                race.acquiredForRequest(),
+                race.received(),
+                Optional.empty(),
+                race.elected(),
+                race.asked());
     }
 
     /** The leader's machine dies, another node is being promoted, and then all machines lose power. */
@@ -294,7 +301,9 @@ class KnownBugsTest {
                 c.sync(),
                 c.failsafe(),
                 c.history(),
-                c.drain());
+                c.drain(),
+                Evidence.NONE,
+                false);
         return new Situation(seen, s.node(), s.settings(), s.now(), s.memory());
     }
 

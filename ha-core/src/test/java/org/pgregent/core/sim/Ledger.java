@@ -70,6 +70,11 @@ final class Ledger {
     /** Records that an operator has accepted the loss of the commits acknowledged so far. */
     void lossAccepted() {
         losses.forget();
+        cluster.floors().forget();
+    }
+
+    void releasedWithLag() {
+        losses.releasedWithLag();
     }
 
     /** Records the last write of another site, which this cluster must have when it is promoted. */
@@ -168,6 +173,7 @@ final class Ledger {
                     node.name() + " " + how + " with system identifier " + pg.systemId + ", the cluster's is "
                             + clusterId);
         }
+        cluster.floors().becamePrimary(node);
         cluster.syncGuarantee().becamePrimary(node);
         losses.becamePrimary(node);
         acknowledgeFirst(node, pg);
@@ -208,6 +214,7 @@ final class Ledger {
      * @param next the number of the new timeline
      */
     void promotionRequested(SimNode node, long next) {
+        cluster.floors().promotionRequested(node);
         promotingDuringDcsWipe.remove(node.name());
         boolean hasPrePromote = cluster.setup().faults().contains(Fault.SCRIPTS);
         // Check that pre_promote allowed this promotion since the node last acquired the leader key. Skip that if an
@@ -262,6 +269,30 @@ final class Ledger {
         claimant = Optional.empty();
         cluster.failoverRequests().dcsWiped();
         cluster.syncGuarantee().forget();
+        cluster.floors().forget();
+    }
+
+    /** Begins the checks anew, after a {@link Setbacks setback} has voided what they had recorded. */
+    void startOver() {
+        timelineRecorded = 0;
+        timelinesBegun.clear();
+        timelineMax = 0;
+        timelineMaxNanos = 0;
+        losses.forget();
+        cluster.failoverRequests().dcsWiped();
+    }
+
+    /** Whether the other node has been able to take part in an election, within this node's reach, for seconds. */
+    boolean wasWithinReach(SimNode node, SimNode other) {
+        long now = cluster.scheduler().now();
+        return other != node
+                && !other.isForbidden()
+                && other.upNanos() > RECENT_NANOS
+                && node.upNanos() > RECENT_NANOS
+                && cluster.faults().lastNetworkChange() < now - RECENT_NANOS
+                && cluster.replication().reaches(node, other)
+                && recentStates.stream()
+                        .allMatch(seen -> seen.get(other.index()).eligible());
     }
 
     void postmasterExited(SimNode node) {
@@ -292,6 +323,9 @@ final class Ledger {
         cluster.trace()
                 .add(node.name(), "postgres: data directory " + (removed ? "removed" : "renamed") + " at " + pg.wal);
         boolean requested = removed && cluster.nodeRequests().consumeReinitRequest(node);
+        if (!requested && pg.dataDir == DataDir.PRESENT) {
+            cluster.floors().discards(node);
+        }
         boolean leads =
                 cluster.dcs().holder().map(h -> h.node().equals(node.name())).orElse(false);
         if (pg.dataDir == DataDir.PRESENT
@@ -375,6 +409,9 @@ final class Ledger {
                 timelineRecorded = Math.max(
                         timelineRecorded, Long.parseLong(text.substring(last + 1, text.indexOf(',', last))) + 1);
             }
+        }
+        if (write.key().equals("status")) {
+            write.value().ifPresent(text -> cluster.floors().published(cluster.node(write.writer()), text));
         }
         if (write.key().equals("sync")) {
             cluster.syncGuarantee().written(write.writer(), write.value());
@@ -489,6 +526,7 @@ final class Ledger {
      * changes.
      */
     void promotionDecided(SimNode node) {
+
         PgServer pg = node.postgres();
         long now = cluster.scheduler().now();
         if (!hadLeader

@@ -53,7 +53,7 @@ final class OperatorMistakes {
                 && cluster.dcs().member(node.name()).isPresent();
     }
 
-    private void recordLeaderKeyLoss() {
+    void recordLeaderKeyLoss() {
         cluster.liveness().disturbed();
         cluster.dcs()
                 .holder()
@@ -84,6 +84,7 @@ final class OperatorMistakes {
         if (cluster.ledger().acknowledgedCount() > 0
                 && dataIsThere
                 && !cluster.operator().isPaused()
+                && !cluster.setbacks().isUnderWay()
                 && !cluster.otherSite().isMoving()) {
             cluster.trace().add("dcs", "FAULT all data is lost");
             recordLeaderKeyLoss();

@@ -67,7 +67,8 @@ final class OtherSite {
             promote(withLoss(server.orElseThrow().postgres().wal));
         } else if (phase == Phase.IDLE
                 && cluster.primary().isPresent()
-                && !cluster.operator().isPaused()) {
+                && !cluster.operator().isPaused()
+                && !cluster.setbacks().isUnderWay()) {
             server = server.or(
                     () -> Optional.of(new SimNode(cluster, cluster.nodes().size())));
             server.get().postgres().state = State.STOPPED;

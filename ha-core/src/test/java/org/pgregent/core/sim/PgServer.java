@@ -5,6 +5,7 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.Role;
+import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.sim.Branch.Point;
 
@@ -34,6 +35,8 @@ final class PgServer {
 
     /** The cluster identity that the agent saved in its state directory. It survives the loss of the data directory. */
     Optional<String> recordedCluster = Optional.empty();
+
+    Optional<String> evidence = Optional.empty();
 
     Optional<String> systemId = Optional.empty();
     Point wal;
@@ -99,6 +102,15 @@ final class PgServer {
 
     /** Whether the PostgreSQL processes hang in disk I/O. They then answer no queries and survive SIGKILL. */
     boolean hasDeadDisk;
+
+    /** Whether a server with a dead disk still answers queries, because only its writes hang. */
+    boolean readsWork;
+
+    /** The position up to which this standby has received WAL that it cannot replay, or zero. */
+    long damagedUpTo;
+
+    /** Enables a deliberate bug: WAL that cannot be replayed counts as received. */
+    boolean reportsDamagedWal;
 
     private boolean killedOnDeadDisk;
 
@@ -167,7 +179,7 @@ final class PgServer {
     }
 
     boolean isUnresponsive() {
-        return hasDeadDisk || unresponsiveUntil > scheduler.now() || rejectsUntil > scheduler.now();
+        return hasDeadDisk && !readsWork || unresponsiveUntil > scheduler.now() || rejectsUntil > scheduler.now();
     }
 
     boolean rejectsAgent() {
@@ -275,6 +287,31 @@ final class PgServer {
         control = controlState;
         standbySignal = true;
         clearSlots();
+    }
+
+    /** Returns an action that puts the data directory back into its present state. The server must be stopped then. */
+    Runnable image() {
+        Point end = wal;
+        long seen = timelineSeen;
+        long checkpoint = checkpointTimeline;
+        boolean signal = standbySignal;
+        boolean clone = sync.newClone;
+        String state = control;
+        Optional<Upstream> from = upstream;
+        StandbyNames names = sync.inFile;
+        return () -> {
+            dataDir = DataDir.PRESENT;
+            systemId = cluster.ledger().clusterId();
+            wal = end;
+            timelineSeen = seen;
+            checkpointTimeline = checkpoint;
+            standbySignal = signal;
+            sync.newClone = clone;
+            control = state;
+            upstream = from;
+            sync.inFile = names;
+            clearSlots();
+        };
     }
 
     void emptied() {
@@ -470,6 +507,7 @@ final class PgServer {
     /** Terminates PostgreSQL immediately, as SIGKILL, a crash or a power failure does. */
     void kill(String reason) {
         killedOnDeadDisk = hasDeadDisk;
+        readsWork = false;
         if (isAlive() && !hasDeadDisk) {
             exited(false, reason);
         }
@@ -478,6 +516,7 @@ final class PgServer {
     /** Makes the disk respond again. Processes that were killed while it hung exit immediately. */
     void diskIsBack() {
         hasDeadDisk = false;
+        readsWork = false;
         if (killedOnDeadDisk) {
             kill("killed while its disk was hung");
         }

@@ -210,7 +210,9 @@ final class PgSync {
 
     Lsn reportedPosition() {
         Branch.Point end = node.postgres().wal;
-        return new Lsn(isReplaying() ? end.branch().start() + 1 : end.lsn());
+        PgServer pg = node.postgres();
+        long received = pg.reportsDamagedWal && pg.isReplica() ? Math.max(end.lsn(), pg.damagedUpTo) : end.lsn();
+        return new Lsn(isReplaying() ? end.branch().start() + 1 : received);
     }
 
     void connects(String standby) {
@@ -261,6 +263,7 @@ final class PgSync {
                 waiting,
                 clientsHeld,
                 newClone,
-                seemsToReplay() || pg.rejectsAgent() && pg.isReplica());
+                seemsToReplay() || pg.rejectsAgent() && pg.isReplica(),
+                false);
     }
 }

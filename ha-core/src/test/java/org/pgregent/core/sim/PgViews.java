@@ -19,6 +19,7 @@ import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.sim.PgServer.State;
 
 /** Builds the {@link PostgresView} that the agent observes of a simulated PostgreSQL server. */
@@ -44,7 +45,7 @@ final class PgViews {
                 role,
                 pg.standbySignal,
                 seen ? Optional.of("postmaster-" + pg.postmaster) : Optional.empty(),
-                role.isPresent() ? wal(pg) : Wal.UNKNOWN,
+                (role.isPresent() ? wal(pg) : Wal.UNKNOWN).with(disk(node, answers)),
                 control(node),
                 role.equals(Optional.of(Role.PRIMARY)) ? Optional.empty() : pg.upstream,
                 pg.streaming && pg.reportsPosition() ? Optional.of("streaming") : Optional.empty(),
@@ -57,6 +58,20 @@ final class PgViews {
                 OptionalInt.of(150_008),
                 pg.sync.view(answers),
                 running && !answers ? Optional.of("PostgreSQL does not respond") : Optional.empty());
+    }
+
+    private static PostgresView.Disk disk(SimNode node, boolean answers) {
+        PgServer pg = node.postgres();
+        boolean read =
+                !pg.isAlive() && control(node).filter(Control::wasPrimary).isPresent()
+                        || answers && pg.sync.isReplaying();
+        boolean primary = answers && !pg.standbySignal;
+        return new PostgresView.Disk(
+                read
+                        ? Optional.of(new WalEnd(new Timeline(pg.wal.branch().timeline()), new Lsn(pg.wal.lsn())))
+                        : Optional.empty(),
+                primary && !pg.hasDeadDisk,
+                primary && pg.hasDeadDisk);
     }
 
     private static Wal wal(PgServer pg) {

@@ -14,7 +14,6 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
-import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.Failsafe;
 
 /** Runs the production {@link Agent} on a simulated node. */
@@ -72,22 +71,6 @@ class RealAgent implements SimAgent {
                                                 .orElse(true)
                                         && !m.tags().noFailover()))
                 .orElse(false);
-    }
-
-    @Override
-    public Optional<String> leavesDuringFailoverTo() {
-        return agent.statusBoard()
-                .last()
-                .filter(cycle ->
-                        cycle.node().shutdownRequested() || cycle.settings().paused())
-                .filter(cycle -> handsOver() || cycle.decision().action() instanceof Action.ReleaseLeadership)
-                .map(RealAgent::situation)
-                .filter(s -> s.iLead()
-                        && s.sync().isPresent()
-                        && s.postgres().control().filter(Control::wasPrimary).isPresent())
-                .flatMap(Situation::dueRequest)
-                .filter(request -> !request.value().isSwitchover())
-                .flatMap(request -> request.value().candidate());
     }
 
     @Override

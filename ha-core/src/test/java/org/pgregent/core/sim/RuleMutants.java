@@ -13,9 +13,12 @@ import org.pgregent.core.decide.LeaderMemory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
@@ -34,7 +37,60 @@ final class RuleMutants {
         List<Mutant> all = new ArrayList<>(rules());
         all.addAll(failoverRequests());
         all.addAll(operations());
+        all.addAll(setbacks());
         return all;
+    }
+
+    /** Each of these removes one of the three checks of ADR 21, or a part of one. */
+    private static List<Mutant> setbacks() {
+        return List.of(
+                Mutant.agent(
+                        "sync-floor-ignored",
+                        Invariant.NOT_BELOW_THE_FLOOR,
+                        "the promotion check does not know the floor",
+                        (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(RuleMutants::noFloor)))),
+                Mutant.world(
+                        "sync-damaged-wal-counts",
+                        Invariant.NOT_BELOW_THE_FLOOR,
+                        "a standby reports WAL that it cannot replay",
+                        cluster -> cluster.nodes().forEach(node -> node.postgres().reportsDamagedWal = true)),
+                Mutant.agent(
+                        "absent-members-forgotten",
+                        Invariant.ONE_PRIMARY,
+                        "an election queries only the nodes that have a member key",
+                        (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(RuleMutants::noEvidence)))),
+                new Mutant(
+                        "sync-discards-unchecked",
+                        Invariant.LAST_COPY_KEPT,
+                        "after an election that ignores the floor, a node is rewound without a look at its commits",
+                        (node, p) -> Wrappers.changing(p, "hasCommitsBeyond", (real, args, call) -> false),
+                        cluster -> cluster.floors().checksPromotions = false,
+                        (local, p) -> new RealAgent(MutantAgents.withRules(local, p, seeing(RuleMutants::noFloor)))),
+                Mutant.agent(
+                        "hanging-disk-tolerated",
+                        Invariant.HANGING_DISK_FAILS_OVER,
+                        "a primary that answers queries counts as healthy",
+                        (local, p) -> new RealAgent(MutantAgents.withRules(
+                                local,
+                                p,
+                                without("the primary's disk hangs: stop it, so that another member takes over")))));
+    }
+
+    /** Hides the floors of the /status key from a node that is not a running primary. */
+    static Situation noFloor(Situation s) {
+        ClusterView c = s.cluster();
+        return s.postgres().isPrimary()
+                ? s
+                : showing(
+                        s,
+                        c.status()
+                                .map(key -> new Versioned<>(
+                                        key.value().with(Floors.NONE, c.systemId(), Optional.empty()), key.version())),
+                        c.evidence());
+    }
+
+    private static Situation noEvidence(Situation s) {
+        return showing(s, s.cluster().status(), Evidence.NONE);
     }
 
     private static List<Mutant> rules() {
@@ -411,6 +467,7 @@ final class RuleMutants {
                     real.justRenewed(),
                     Optional.ofNullable(since.get()),
                     real.highestStandbyLsn(),
+                    real.stuckAt(),
                     real.letsLeaseExpire(),
                     real.slotsSeen());
             return new Situation(
@@ -423,6 +480,10 @@ final class RuleMutants {
         if (!s.iLead() || s.postgres().role().isPresent()) {
             return s;
         }
+        return showing(s, Optional.empty(), s.cluster().evidence());
+    }
+
+    private static Situation showing(Situation s, Optional<Versioned<StatusView>> status, Evidence evidence) {
         ClusterView c = s.cluster();
         ClusterView falsified = new ClusterView(
                 c.reachable(),
@@ -432,12 +493,14 @@ final class RuleMutants {
                 c.config(),
                 c.leader(),
                 c.members(),
-                Optional.empty(),
+                status,
                 c.failover(),
                 c.sync(),
                 c.failsafe(),
                 c.history(),
-                c.drain());
+                c.drain(),
+                evidence,
+                c.outdated());
         return new Situation(falsified, s.node(), s.settings(), s.now(), s.memory());
     }
 

@@ -98,6 +98,7 @@ record Setup(
                     || DRAWN_LAST.contains(fault)
                     || fault == Fault.SLOW_DCS
                     || fault == Fault.SITE_MOVE
+                    || Setbacks.FAULTS.contains(fault)
                     || DRAWN_LATE.contains(fault)) {
                 continue;
             }
@@ -153,6 +154,12 @@ record Setup(
                 && !quiet
                 && !harmlessOnly) {
             faults.add(Fault.SITE_MOVE);
+        }
+        SplittableRandom setbacks = new SplittableRandom(seed * 101 + 43);
+        if (setbacks.nextInt(4) == 0 && !quiet && !harmlessOnly) {
+            Setbacks.FAULTS.stream()
+                    .filter(fault -> setbacks.nextBoolean() && allowed.contains(fault))
+                    .forEach(faults::add);
         }
         int drawn = random.nextInt(4) == 0 ? 5 : 3;
         int count = nodes > 0 ? nodes : drawn;

@@ -78,14 +78,6 @@ interface SimAgent {
         return Optional.empty();
     }
 
-    /**
-     * Returns the candidate of the failover request that the agent saw when it last decided to give up the leader key,
-     * if it did so in maintenance mode or during its shutdown.
-     */
-    default Optional<String> leavesDuringFailoverTo() {
-        return Optional.empty();
-    }
-
     /** Creates a node's agent. It is called again for each restart. */
     interface Factory {
         SimAgent make(LocalNode local, Ports ports);

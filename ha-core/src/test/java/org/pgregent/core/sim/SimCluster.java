@@ -32,6 +32,8 @@ final class SimCluster {
     private final NodeRequests nodeRequests;
     private final Liveness liveness;
     private final OtherSite otherSite;
+    private final Setbacks setbacks;
+    private final FloorLedger floors = new FloorLedger(this);
     private final SlotConsumer consumer;
     private final SimPooler pooler;
     private final SimAgent.Factory agentFactory;
@@ -61,6 +63,7 @@ final class SimCluster {
         this.nodeRequests = new NodeRequests(this);
         this.liveness = new Liveness(this);
         this.otherSite = new OtherSite(this);
+        this.setbacks = new Setbacks(this);
         this.consumer = new SlotConsumer(this);
         this.pooler = new SimPooler(this);
         for (int i = 0; i < setup.nodes(); i++) {
@@ -76,7 +79,9 @@ final class SimCluster {
      * exception.
      */
     void violated(String invariant, String message) {
-        scheduler.fail(new Violation(invariant, message));
+        if (!setbacks.suspends(invariant)) {
+            scheduler.fail(new Violation(invariant, message));
+        }
     }
 
     Setup setup() {
@@ -141,6 +146,14 @@ final class SimCluster {
 
     OtherSite otherSite() {
         return otherSite;
+    }
+
+    Setbacks setbacks() {
+        return setbacks;
+    }
+
+    FloorLedger floors() {
+        return floors;
     }
 
     SlotConsumer consumer() {
@@ -225,6 +238,7 @@ final class SimCluster {
         ledger.clientsWrite();
         consumer.turn();
         otherSite.turn();
+        setbacks.turn();
         syncGuarantee.check();
         ledger.recordNodeStates();
         failoverRequests.check();

@@ -1,10 +1,12 @@
 package org.pgregent.core.sim;
 
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
@@ -154,6 +156,26 @@ final class SimDcsServer {
         memory.wipe();
         holder = null;
         planExpiry();
+    }
+
+    /** Returns an action that restores the keys as they are now, except for those that only an operator writes. */
+    Runnable snapshot() {
+        Predicate<String> restored = key -> !key.endsWith("/config") && !key.endsWith("/failover");
+        Map<String, DcsSnapshot.Entry> entries =
+                new TreeMap<>(memory.readAll(base).entries());
+        return () -> {
+            memory.readAll(base).entries().keySet().stream()
+                    .filter(restored)
+                    .forEach(key -> memory.delete(key, Expect.anything()));
+            entries.forEach((key, entry) -> {
+                Optional<Lease> lease = entry.leaseId().flatMap(memory::alive);
+                if (restored.test(key) && lease.isPresent() == entry.leaseId().isPresent()) {
+                    memory.put(key, entry.value(), Expect.anything(), lease);
+                }
+            });
+            holder = null;
+            planExpiry();
+        };
     }
 
     void heal() {

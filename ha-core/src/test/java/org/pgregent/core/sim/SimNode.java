@@ -49,6 +49,9 @@ final class SimNode {
      */
     String basePath = SimCluster.BASE;
 
+    /** Whether the agent's configuration has the address of another DCS. */
+    boolean usesSecondDcs;
+
     SimNode(SimCluster cluster, int index) {
         this.cluster = cluster;
         this.index = index;
@@ -208,7 +211,7 @@ final class SimNode {
         Ports ports = cluster.mutated(
                 this,
                 new Ports(
-                        connection,
+                        usesSecondDcs ? Wrappers.below("/second", connection) : connection,
                         new SimPostgres(this, agentProcess),
                         new SimGuardClient(this, agentProcess),
                         new SimPeers(this, agentProcess),

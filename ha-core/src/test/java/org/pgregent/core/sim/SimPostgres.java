@@ -2,8 +2,10 @@ package org.pgregent.core.sim;
 
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
@@ -75,6 +77,12 @@ final class SimPostgres extends SimPort implements Postgres {
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException {
         start("start replica", false, settings, upstream, timeout);
+    }
+
+    @Override
+    public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Timeline last, Duration timeout)
+            throws PostgresException, InterruptedException {
+        startReplica(settings, upstream, timeout);
     }
 
     private void start(
@@ -173,6 +181,37 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     @Override
+    public Optional<String> savedEvidence() {
+        return pg.evidence;
+    }
+
+    @Override
+    public void saveEvidence(String text) {
+        if (!pg.diskFull() && !pg.hasDeadDisk) {
+            pg.evidence = Optional.of(text);
+        }
+    }
+
+    /** Every simulated WAL record counts as a commit, and the clients commit ten times a second. */
+    @Override
+    public boolean hasCommitsBeyond(PostgresSettings settings, Upstream leader, KeptCommits kept, Duration timeout)
+            throws PostgresException, InterruptedException {
+        SimThread thread = enter("look for commits", 30 * MILLI);
+        SimNode other = cluster.node(leader.host());
+        work(thread, "pg_waldump", 5 * MILLI, 100 * MILLI, timeout, () -> serves(other) && pg.wal != null);
+        long fork = pg.wal.commonWith(other.postgres().wal);
+        long commits = (pg.wal.lsn() - fork) / cluster.setup().commitBytes();
+        return kept.span().filter(span -> commits * 100 > span.toMillis()).isPresent()
+                || kept.floors().stream()
+                        .map(floor -> Map.entry(
+                                floor.timeline().number(),
+                                pg.wal.backTo(
+                                        Math.min(pg.wal.lsn(), floor.position().bytes()))))
+                        .anyMatch(floor -> floor.getValue().lsn() > fork
+                                && floor.getValue().branch().timeline() == floor.getKey());
+    }
+
+    @Override
     public void checkpoint(Duration timeout) throws PostgresException, InterruptedException {
         SimThread thread = enter("checkpoint", 30 * MILLI);
         if (pg.rejectsAgent()) {
@@ -260,6 +299,7 @@ final class SimPostgres extends SimPort implements Postgres {
                             node.name(),
                             "postgres: pg_rewind: source and target are on the same timeline, no rewind required");
         } else if (from.postgres().isCheckpointed()) {
+            cluster.floors().discards(node);
             cluster.trace().add(node.name(), "postgres: rewound from " + pg.wal + " to " + from.postgres().wal);
             pg.copied(from.postgres(), "in archive recovery");
             pg.sync.newClone |= settings.synchronous().isPresent();

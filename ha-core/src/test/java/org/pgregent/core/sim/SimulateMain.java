@@ -2,10 +2,13 @@ package org.pgregent.core.sim;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /** The main class of {@code bin/simulate}. */
 final class SimulateMain {
@@ -25,6 +28,7 @@ final class SimulateMain {
         private int minutes = 10;
         private Mutant mutant = Mutant.NONE;
         private String mutantName = "";
+        private final Set<Fault> faults = EnumSet.noneOf(Fault.class);
     }
 
     public static void main(String[] args) {
@@ -49,6 +53,10 @@ final class SimulateMain {
                 case "--mode" -> options.mode = ++i < args.length ? args[i] : "?";
                 case "--jobs" -> options.jobs = (int) number(args, ++i);
                 case "--minutes" -> options.minutes = (int) number(args, ++i);
+                case "--faults" ->
+                    Stream.of((++i < args.length ? args[i] : "?").split(","))
+                            .map(Fault::valueOf)
+                            .forEach(options.faults::add);
                 case "--trace" -> options.trace = true;
                 case "--hashes" -> options.hashes = true;
                 case "--keep-going" -> options.keepGoing = true;
@@ -163,7 +171,7 @@ final class SimulateMain {
     }
 
     private static Simulation simulation(Options options, long seed) {
-        return Simulation.of(seed)
+        Simulation simulation = Simulation.of(seed)
                 .nodes(options.nodes)
                 .mode(options.mode)
                 .during(
@@ -172,5 +180,6 @@ final class SimulateMain {
                 .converges(Duration.ofMinutes(3))
                 .with(options.mutant)
                 .keepingTheTrace(options.trace);
+        return options.faults.isEmpty() ? simulation : simulation.focusedOn(options.faults, Duration.ofSeconds(10));
     }
 }

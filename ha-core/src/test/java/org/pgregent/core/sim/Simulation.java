@@ -212,7 +212,9 @@ final class Simulation {
         cluster.operator().emptyForeignDataDirectories();
         boolean[] resumed = {false};
         cluster.operator().resumeCarefully(() -> resumed[0] = true);
-        while (!resumed[0] || cluster.otherSite().isMoving()) {
+        while (!resumed[0]
+                || cluster.otherSite().isMoving()
+                || cluster.setbacks().isUnderWay()) {
             cluster.scheduler().runUntil(cluster.scheduler().now() + SECOND);
         }
     }

@@ -27,6 +27,11 @@ final class SlotConsumer {
         this.random = new SplittableRandom(cluster.setup().seed() * 101 + 43);
     }
 
+    /** Forgets the changes that a lost slot position has skipped. */
+    void startOver() {
+        cluster.primary().ifPresent(primary -> slotCreated(primary.postgres().wal));
+    }
+
     void slotCreated(Point at) {
         received.put(at.branch(), at);
     }

@@ -95,13 +95,27 @@ final class SyncGuarantee {
         }
     }
 
-    /** A failover may lose commits only if no leader could check its candidate. */
-    void releasedFor(SimNode candidate) {
-        promised.filter(last -> lacks(candidate, last))
-                .ifPresent(last -> cluster.violated(
-                        Invariant.SYNC_KEPT,
-                        "the leader key was released during a failover to %s, which lacks the commit at %s"
-                                .formatted(candidate.name(), last)));
+    /** A failover may lose commits only if no eligible standby has them, or if the operator has accepted that. */
+    private void checkForcedFailover(SimNode candidate) {
+        if (cluster.failoverRequests().acceptsLoss()
+                || !cluster.failoverRequests().failedOverTo(candidate)) {
+            return;
+        }
+        promised.filter(last -> !last.isPrefixOf(candidate.postgres().wal))
+                .ifPresent(last -> key.orElseThrow().voters().stream()
+                        .filter(voter -> takesPart(voter)
+                                && !lacks(voter, last)
+                                && cluster.ledger().wasWithinReach(candidate, voter))
+                        .forEach(voter -> cluster.violated(
+                                Invariant.SYNC_KEPT,
+                                "the failover promotes %s, although %s has the commit at %s"
+                                        .formatted(candidate.name(), voter.name(), last))));
+    }
+
+    /** Takes the /sync key as it is now, and promises only the commits from now on. */
+    void startOver() {
+        key = cluster.dcs().text(SimCluster.BASE + "/sync").map(this::parse);
+        promised = Optional.empty();
     }
 
     void forget() {
@@ -121,6 +135,7 @@ final class SyncGuarantee {
         if (cluster.failoverRequests().wasForcedLately(next.leader())
                 && next.voters().isEmpty()
                 && next.leader().postgres().standbySignal) {
+            checkForcedFailover(next.leader());
             promised = Optional.empty();
             cluster.ledger().lossAccepted();
         } else if (claim && next.voters().size() < key.get().voters().size()) {

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
@@ -360,5 +361,30 @@ final class Wrappers {
     /** The replacement for one method of {@link Postgres}. */
     interface PostgresChange {
         Object instead(Postgres real, Object[] args, java.util.concurrent.Callable<Object> call) throws Throwable;
+    }
+
+    /** Returns a DCS whose keys lie below the given path of the real one, where no other agent looks for them. */
+    static Dcs below(String path, Dcs dcs) {
+        return new ForwardingDcs(dcs) {
+            @Override
+            public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
+                SortedMap<String, DcsSnapshot.Entry> entries = new TreeMap<>();
+                real.readAll(path + prefix, timeout)
+                        .entries()
+                        .forEach((key, entry) -> entries.put(key.substring(path.length()), entry));
+                return new DcsSnapshot(entries);
+            }
+
+            @Override
+            public WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
+                    throws DcsException {
+                return real.put(path + key, value, expect, lease, timeout);
+            }
+
+            @Override
+            public WriteResult delete(String key, Expect expect, Duration timeout) throws DcsException {
+                return real.delete(path + key, expect, timeout);
+            }
+        };
     }
 }

@@ -39,6 +39,10 @@ final class InitFiles {
         List<DemoNode.Host> hosts = IntStream.rangeClosed(1, 3)
                 .mapToObj(number -> new DemoNode.Host(network + number, List.of()))
                 .toList();
+        return cluster(name, hosts);
+    }
+
+    static ClusterHarness cluster(String name, List<DemoNode.Host> hosts) throws Exception {
         int port = FreePorts.take();
         List<Integer> ports = hosts.stream()
                 .flatMap(host -> Stream.of(port, 8008, 2888, 3888, 2181))

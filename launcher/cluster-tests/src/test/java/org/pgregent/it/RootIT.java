@@ -3,6 +3,10 @@ package org.pgregent.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.BindException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,15 +16,11 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.apache.zookeeper.KeeperException;
-import org.apache.zookeeper.ZooDefs;
-import org.apache.zookeeper.proto.CreateRequest;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.dcs.zookeeper.embedded.RawClient;
 import org.pgregent.launcher.process.Jvm;
 
 /** Attacks what root runs: the creation and the use of the class data archives, and the demo. Requires root. */
@@ -85,40 +85,37 @@ class RootIT {
 
     /** The attacker uses the secret of an earlier warm-up, which would work if it were a constant. */
     @Test
-    void aLocalUserCannotWriteToTheQuorumOfAWarmUp() throws Exception {
-        Optional<String> known = Optional.empty();
+    void aLocalUserCannotAnswerForTheQuorumOfAWarmUp() throws Exception {
         while (true) {
             SetupProcess warmUp = run("bin/regent " + Jvm.WARM_UP);
-            Optional<String> seen = Optional.empty();
-            for (; warmUp.process().isAlive(); Thread.sleep(20)) {
-                try (Stream<Path> files =
-                        Files.find(directory.resolve("tmp"), 3, (file, any) -> file.endsWith("warm.yml"))) {
-                    Optional<Path> file = files.findFirst();
-                    Matcher node = Pattern.compile("(?s)secret: '?([\\w-]+).*?:(\\d+)'}}}")
-                            .matcher(file.isPresent() ? Files.readString(file.get()) : "");
-                    if (node.find()) {
-                        seen = Optional.of(node.group(1));
-                        if (known.isPresent()) {
-                            assertThat(createKey(Integer.parseInt(node.group(2)), known.get()))
-                                    .isEqualTo(KeeperException.Code.NOAUTH.intValue());
-                            warmUp.succeeds();
-                            return;
-                        }
-                    }
-                } catch (IOException | java.io.UncheckedIOException notNow) {
-                    // The node has not started yet, or is being removed.
-                }
+            Optional<Integer> port = Optional.empty();
+            for (; port.isEmpty() && warmUp.process().isAlive(); Thread.sleep(5)) {
+                port = clientPortOfWarmUp();
             }
-            warmUp.succeeds();
-            known = seen;
+            try (ServerSocket impostor = new ServerSocket(port.orElseThrow(), 1, InetAddress.getLoopbackAddress());
+                    Socket agent = impostor.accept()) {
+                // The agent begins a TLS handshake, in which it trusts only a CA whose key no longer exists.
+                int first = agent.getInputStream().read();
+                if (first >= 0) {
+                    assertThat(first).isEqualTo(0x16);
+                    return;
+                }
+            } catch (BindException late) {
+                // The real server was faster.
+            } finally {
+                warmUp.process().descendants().forEach(ProcessHandle::destroyForcibly);
+                warmUp.process().waitFor();
+            }
         }
     }
 
-    private static int createKey(int port, String secret) throws Exception {
-        try (RawClient client = new RawClient(new Socket("127.0.0.1", port)).authenticate(secret)) {
-            return client.call(
-                    ZooDefs.OpCode.create,
-                    RawClient.bytes(new CreateRequest("/planted", new byte[1], ZooDefs.Ids.OPEN_ACL_UNSAFE, 0)));
+    private Optional<Integer> clientPortOfWarmUp() {
+        try (Stream<Path> files = Files.find(directory.resolve("tmp"), 3, (file, any) -> file.endsWith("warm.yml"))) {
+            Optional<Path> file = files.findFirst();
+            Matcher port = Pattern.compile(":(\\d+)'}}}").matcher(file.isPresent() ? Files.readString(file.get()) : "");
+            return port.find() ? Optional.of(Integer.parseInt(port.group(1))) : Optional.empty();
+        } catch (IOException | UncheckedIOException notYet) {
+            return Optional.empty();
         }
     }
 

@@ -207,6 +207,42 @@ class TwoSitesIT {
         assertThat(page.run("west.yml promote-cluster", "y\n")).doesNotContain("Warning");
     }
 
+    /** The bootstrap section of the promoted site still names its former source, which has gone on with its own commits. */
+    @Test
+    void aPromotedSiteIsNeitherDemotedByItsBootstrapSectionNorRewoundAfterADrill() throws Exception {
+        startEast("sites-drill", ClusterHarness.SHORT_TTL);
+        harness.allowSecondPrimary("the operator promotes the other site in a drill");
+        harness.allowLostTail("the drill's commits are not on the primary site");
+        start(west);
+        DemoNode drilled = awaitReplication(east, west);
+        DemoNode primary = awaitSite(east, "/primary");
+        Restores.ctl(drilled, "", "promote-cluster --force");
+        awaitSite(west, "/primary");
+        long promoted = System.nanoTime();
+
+        harness.terminate(other(west, drilled));
+        harness.killAgent(drilled);
+        harness.edit(drilled, config -> {
+            config.put("scope", "renamed");
+            return config;
+        });
+        harness.start(drilled);
+        harness.awaitInLog(drilled, "member " + drilled.name() + " of /service/renamed");
+        awaitSite(List.of(drilled), "/primary");
+        harness.awaitWritesOn(primary, promoted + 2 * ClusterHarness.LEASE_EXPIRY_NANOS);
+        assertThat(harness.isStandby(drilled)).isFalse();
+
+        String demote = "demote-cluster --host 127.0.0.1 --port " + drilled.postgresPort();
+        assertThat(Restores.ctl(primary, "n\n", demote)).contains("has diverged from this cluster since", "Aborted");
+        Restores.commit(harness, primary, "only_here");
+        edit(primary, "-s", "standby_cluster={host: 127.0.0.1, port: %d}".formatted(drilled.postgresPort()));
+        harness.awaitInLog(primary, "so its data is kept");
+        assertThat(Restores.ctl(primary, "", "health"))
+                .contains("has commits that the source lacks", "promote-cluster");
+        Restores.ctl(primary, "", "promote-cluster --force");
+        Restores.assertHas(harness, awaitSite(east, "/primary"), "only_here");
+    }
+
     private void awaitWarning(DemoNode standbyLeader, String text) throws Exception {
         harness.await("the warning '" + text + "'", () -> CtlProgram.viaDcs(standbyLeader, "n\n", "promote-cluster")
                 .stderr()

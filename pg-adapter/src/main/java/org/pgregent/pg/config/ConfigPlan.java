@@ -16,6 +16,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyCluster;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
@@ -219,7 +220,9 @@ public record ConfigPlan(
         if (own.containsKey("restore_command") && settings.votes(config.name())) {
             lines.putIfAbsent("primary_conninfo", NO_UPSTREAM);
         }
-        lines.put("recovery_target_timeline", "latest");
+        lines.put(
+                "recovery_target_timeline",
+                role.lastTimeline().map(Timeline::toString).orElse("latest"));
         RecoveryFiles.TARGETS.forEach(name -> lines.put(name, ""));
         return lines;
     }

@@ -16,6 +16,7 @@ import java.util.function.Predicate;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.StandbyNames;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConfigCheck.ParameterError;
@@ -79,11 +80,11 @@ public final class PgConfigFiles {
         return backups;
     }
 
-    public record RunAs(boolean standby, Optional<Upstream> upstream) {
-        public static final RunAs PRIMARY = new RunAs(false, Optional.empty());
+    public record RunAs(boolean standby, Optional<Upstream> upstream, Optional<Timeline> lastTimeline) {
+        public static final RunAs PRIMARY = new RunAs(false, Optional.empty(), Optional.empty());
 
         public static RunAs standbyOf(Optional<Upstream> upstream) {
-            return new RunAs(true, upstream);
+            return new RunAs(true, upstream, Optional.empty());
         }
     }
 

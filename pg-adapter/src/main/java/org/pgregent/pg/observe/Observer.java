@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.DataDir;
@@ -18,6 +19,7 @@ import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.PgConfig;
@@ -54,6 +56,10 @@ public final class Observer {
     private final ReplayedTimeline replayedTimeline;
     private final ConfigChanges changes;
     private final SlotWalCheck slotWal;
+    private final WalRecords records;
+
+    /** The last position at which replay was found unable to continue, with the received position at that time. */
+    private volatile List<Lsn> damage = List.of();
 
     public Observer(
             PgConfig config,
@@ -63,7 +69,9 @@ public final class Observer {
             PgConfigFiles files,
             PgProbe probe,
             ReplayedTimeline replayedTimeline,
+            WalRecords records,
             ConfigChanges changes) {
+        this.records = records;
         this.config = config;
         this.dataDirectory = dataDirectory;
         this.process = process;
@@ -81,7 +89,8 @@ public final class Observer {
             Optional<Role> role,
             Map<String, String> commandLine,
             String synchronousCommit,
-            boolean clientsHeld) {
+            boolean clientsHeld,
+            boolean strict) {
 
         private Optional<String> configurationOf(Optional<ProbeRow> row) {
             boolean another =
@@ -127,6 +136,9 @@ public final class Observer {
                         : new ReplayedTimeline.Corrected(seen.wal(), true))
                 .orElse(new ReplayedTimeline.Corrected(Wal.UNKNOWN, true));
         ProbeRow.Sync sync = row.map(ProbeRow::sync).orElse(ProbeRow.Sync.NONE);
+        boolean stoppedPrimary =
+                state == Process.STOPPED && control.filter(Control::wasPrimary).isPresent();
+        Wal wal = withFiles(position.wal(), sync, control.filter(any -> stoppedPrimary), deadline, errors);
         return new PostgresView(
                 dataDir,
                 state,
@@ -134,9 +146,7 @@ public final class Observer {
                 row.map(ProbeRow::role),
                 files.isStandby(),
                 postmaster.map(ProcFs.Stat::id),
-                position.wal().replayPaused()
-                        ? position.wal().withInsufficientSettings(shortage(row.orElseThrow(), deadline))
-                        : position.wal(),
+                wal.replayPaused() ? wal.withInsufficientSettings(shortage(row.orElseThrow(), deadline)) : wal,
                 control,
                 answered ? files.upstreamOf(row.orElseThrow().conninfo()) : files.upstream(),
                 answered
@@ -155,8 +165,55 @@ public final class Observer {
                         sync.waitingCommits(),
                         applied.clientsHeld(),
                         newClone,
-                        sync.replaying() || !position.certain()),
+                        sync.replaying() || !position.certain(),
+                        applied.strict() && sync.ignoresReloads()),
                 errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors)));
+    }
+
+    /** Corrects what the server reports by what its WAL files show. */
+    private Wal withFiles(
+            Wal wal, ProbeRow.Sync sync, Optional<Control> stoppedPrimary, Deadline deadline, List<String> errors) {
+        try {
+            Optional<Timeline> last = stoppedPrimary
+                    .map(Control::latestTimeline)
+                    .or(() -> wal.newestTimeline().or(wal::timeline).filter(any -> sync.replaying()));
+            if (last.isPresent()) {
+                return wal.with(new PostgresView.Disk(
+                        records.endOfFiles(last.get(), controlData.listing(deadline, CONTROL_MAX_AGE)), false, false));
+            }
+            return sync.awaitsWal() && isDamaged(wal, deadline) ? wal.withoutUnreplayed() : wal;
+        } catch (PostgresException e) {
+            errors.add(e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return wal;
+    }
+
+    /** A promotion would end at a damaged record, so the WAL after it must not count in an election. */
+    private boolean isDamaged(Wal wal, Deadline deadline) throws PostgresException, InterruptedException {
+        Lsn replayed = wal.replayed().orElse(Lsn.ZERO);
+        Lsn received = wal.received().orElse(Lsn.ZERO);
+        if (!received.isAfter(replayed) || wal.newestTimeline().isPresent()) {
+            return false;
+        }
+        if (damage.equals(List.of(replayed, received))) {
+            return true;
+        }
+        boolean damaged = records.isDamagedAfter(
+                wal.timeline().orElseThrow(),
+                replayed,
+                received,
+                controlData.listing(deadline, CONTROL_MAX_AGE),
+                deadline);
+        if (damaged) {
+            LOG.warn(
+                    "This standby has received WAL up to {}, but the record at {} is damaged. The rest does not count in an election",
+                    received,
+                    replayed);
+            damage = List.of(replayed, received);
+        }
+        return damaged;
     }
 
     /** Queries only the synchronous replication state. Returns {@link SyncState#NONE} unless a primary answers. */
@@ -171,6 +228,7 @@ public final class Observer {
                         sync.sendersBy(applied.synchronousCommit()),
                         sync.waitingCommits(),
                         applied.clientsHeld(),
+                        false,
                         false,
                         false))
                 .orElse(SyncState.NONE);

@@ -11,6 +11,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Logical;
 import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.PostgresView.Slot;
@@ -38,9 +39,15 @@ public record ProbeRow(
         Sync sync) {
 
     /** Each row of {@code senders} has the PID, application name, slot, and the write, flush and replay LSNs. */
-    record Sync(StandbyNames names, List<List<String>> senders, int waitingCommits, boolean replaying) {
+    record Sync(
+            StandbyNames names,
+            List<List<String>> senders,
+            int waitingCommits,
+            boolean replaying,
+            boolean awaitsWal,
+            boolean ignoresReloads) {
 
-        static final Sync NONE = new Sync(StandbyNames.NONE, List.of(), 0, false);
+        static final Sync NONE = new Sync(StandbyNames.NONE, List.of(), 0, false, false, false);
 
         List<SyncState.Sender> sendersBy(String synchronousCommit) {
             int confirmed = synchronousCommit.equalsIgnoreCase("remote_write")
@@ -96,6 +103,14 @@ public record ProbeRow(
                         WHERE state = 'streaming' AND flush_lsn IS NOT NULL) AS senders,
                        (SELECT count(*) FROM activity WHERE wait_event = 'SyncRep') AS waiting_commits,
                        s.standby AND s.replaying AS replaying,
+                       s.standby AND w.status IS DISTINCT FROM 'streaming' AND EXISTS (SELECT FROM activity WHERE backend_type = 'startup'
+                           AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')) AS awaits_wal,
+                       CASE WHEN s.standby AND current_setting('synchronous_standby_names') <> '' THEN (
+                           SELECT bool_or(error IS NOT NULL AND sourcefile LIKE '%/postgresql.auto.conf') AND NOT bool_or(applied)
+                           FROM pg_show_all_file_settings()) END AS ignores_reloads,
+                       CASE WHEN s.standby THEN NULL ELSE pg_current_wal_insert_lsn() END::text AS inserted,
+                       NOT s.standby AND EXISTS (SELECT FROM activity WHERE lower(wait_event)
+                           IN ('walwrite', 'walsync', 'walinitwrite', 'walinitsync', 'walbufmapping')) AS writers_wait,
                        (SELECT array_agg(ARRAY[pg_get_userbyid(usesysid)::text, application_name, host(client_addr), state, sync_state,
                                sync_priority::text, flush_lsn::text]) FROM sender) AS replicas,
                        (SELECT array_agg(ARRAY[slot_name::text, slot_type, active::text, restart_lsn::text,
@@ -124,9 +139,7 @@ public record ProbeRow(
         boolean standby = row.getBoolean("standby");
         return new ProbeRow(
                 standby ? Role.REPLICA : Role.PRIMARY,
-                standby
-                        ? replicaWal(row)
-                        : Wal.ofPrimary(Lsn.parse(row.getString("written")), new Timeline(row.getLong("own_timeline"))),
+                standby ? replicaWal(row) : primaryWal(row),
                 Optional.ofNullable(row.getString("status")),
                 row.getString("conninfo"),
                 row.getString("restore_command"),
@@ -141,7 +154,9 @@ public record ProbeRow(
                                 .map(Arrays::asList)
                                 .toList(),
                         row.getInt("waiting_commits"),
-                        row.getBoolean("replaying")));
+                        row.getBoolean("replaying"),
+                        row.getBoolean("awaits_wal"),
+                        row.getBoolean("ignores_reloads")));
     }
 
     /** Reads the role, timeline and WAL position, which is about all that a replication connection can report. */
@@ -167,8 +182,17 @@ public record ProbeRow(
                     List.of(),
                     // This connection cannot show whether a standby has replayed all its WAL. Assume that it has not,
                     // so that it does not vote in a leader election with too low a position.
-                    new Sync(names, List.of(), 0, standby));
+                    new Sync(names, List.of(), 0, standby, false, false));
         }
+    }
+
+    private static Wal primaryWal(ResultSet row) throws SQLException {
+        Lsn written = Lsn.parse(row.getString("written"));
+        // At the start of a page, the insert position lies after the page header, which is longer in a new segment.
+        long unflushed = written.behind(Lsn.parse(row.getString("inserted")));
+        boolean flushed = unflushed == 0 || unflushed == 24 || unflushed == 40 && written.bytes() % (1 << 20) == 0;
+        return Wal.ofPrimary(written, new Timeline(row.getLong("own_timeline")))
+                .with(new PostgresView.Disk(Optional.empty(), flushed, row.getBoolean("writers_wait")));
     }
 
     private static Wal replicaWal(ResultSet row) throws SQLException {

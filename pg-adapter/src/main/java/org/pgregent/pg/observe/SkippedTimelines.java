@@ -82,7 +82,7 @@ public final class SkippedTimelines {
     }
 
     /** Whether pg_wal has the history file of a later timeline. Also true if the directory cannot be read. */
-    boolean hasHistoryAfter(Timeline timeline) {
+    public boolean hasHistoryAfter(Timeline timeline) {
         try {
             return histories().stream()
                     .anyMatch(file -> file.getFileName().toString().compareTo(name(timeline.number())) > 0);

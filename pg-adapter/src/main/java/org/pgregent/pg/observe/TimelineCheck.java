@@ -6,9 +6,13 @@ import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
@@ -65,6 +69,60 @@ public final class TimelineCheck {
             return compare(mine, open, statement, leader, mayBeStandby, deadline);
         } catch (SQLException e) {
             throw Connections.failure("cannot compare timelines with " + leader.name(), e);
+        }
+    }
+
+    /** Whether the WAL of this stopped node has, after it has left the leader's history, any of the given commits. */
+    public boolean hasCommitsBeyond(Upstream leader, KeptCommits kept, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        ControlData.Listing control = controlData.listing(deadline, Duration.ZERO);
+        Timeline timeline = control.control().latestTimeline();
+        List<Instant> times = new ArrayList<>();
+        for (Timelines.Range range :
+                Timelines.beyondFork(timeline, records.history(timeline), historyOf(leader, deadline))) {
+            Optional<Lsn> floor = kept.floors().stream()
+                    .filter(each -> each.timeline().equals(range.timeline()))
+                    .map(each -> Lsn.min(each.position(), range.to().orElse(each.position())))
+                    .findFirst();
+            if (kept.span().isEmpty() && floor.filter(range.from()::isBefore).isEmpty()) {
+                continue;
+            }
+            WalRecords.Commits found =
+                    records.commits(range.timeline(), range.from(), floor.or(range::to), control, deadline);
+            found.first().ifPresent(times::add);
+            found.last().ifPresent(times::add);
+            if (found.unread()
+                    || floor.isPresent() && !times.isEmpty()
+                    || !times.isEmpty()
+                            && Duration.between(Collections.min(times), Collections.max(times))
+                                            .compareTo(kept.span().orElseThrow())
+                                    > 0) {
+                LOG.warn(
+                        "{} lacks this node's WAL after {} on timeline {}, which {}",
+                        leader.name(),
+                        range.from(),
+                        range.timeline(),
+                        found.unread()
+                                ? "cannot be read any more"
+                                : "has commits from " + Collections.min(times) + " to " + Collections.max(times));
+                return true;
+            }
+        }
+        return false;
+    }
+
+    /** Returns the other server's history, with a last line for the end of its current timeline. */
+    private List<HistoryLine> historyOf(Upstream other, Deadline deadline) throws PostgresException {
+        try (Connection connection = connections.replication(other, deadline.atMost(QUERY_TIMEOUT));
+                Statement statement = connection.createStatement()) {
+            Connections.limit(connection, deadline.atMost(QUERY_TIMEOUT));
+            Identity identity = identify(statement);
+            List<HistoryLine> lines = new ArrayList<>(
+                    identity.timeline().number() == 1 ? List.of() : history(statement, identity.timeline()));
+            lines.add(new HistoryLine(identity.timeline(), identity.flushed(), ""));
+            return lines;
+        } catch (SQLException e) {
+            throw Connections.failure("cannot read the timeline history of " + other.name(), e);
         }
     }
 

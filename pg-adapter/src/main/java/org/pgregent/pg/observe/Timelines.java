@@ -46,6 +46,33 @@ final class Timelines {
         }
     }
 
+    /** A part of one timeline. Without {@code to}, it lasts to the end of the WAL. */
+    record Range(Timeline timeline, Lsn from, Optional<Lsn> to) {}
+
+    /**
+     * Returns the parts of a node's WAL that another server lacks. The last line of {@code other} is that server's current
+     * timeline. If both have diverged within it, the place is unknown, so all of that timeline is returned.
+     */
+    static List<Range> beyondFork(Timeline timeline, List<HistoryLine> own, List<HistoryLine> other) {
+        List<Range> ranges = new ArrayList<>();
+        Lsn start = Lsn.ZERO;
+        boolean shared = true;
+        for (int i = 0; i <= own.size(); i++) {
+            Timeline current = i < own.size() ? own.get(i).timeline() : timeline;
+            Optional<Lsn> end = i < own.size() ? Optional.of(own.get(i).switchPoint()) : Optional.empty();
+            shared &= i < other.size() && other.get(i).timeline().equals(current);
+            Lsn from = shared && (end.isPresent() || i < other.size() - 1)
+                    ? other.get(i).switchPoint()
+                    : start;
+            if (end.map(from::isBefore).orElse(true)) {
+                ranges.add(new Range(current, from, end));
+            }
+            shared = shared && end.equals(Optional.of(other.get(i).switchPoint()));
+            start = end.orElse(start);
+        }
+        return ranges;
+    }
+
     /** Returns the LSN at which the history switches away from the given timeline; empty if it lacks that timeline. */
     static Optional<Lsn> switchPoint(List<HistoryLine> history, Timeline timeline) {
         return history.stream()

@@ -6,19 +6,26 @@ import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
+import java.time.LocalDateTime;
+import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
@@ -43,6 +50,12 @@ public final class WalRecords {
 
     /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
+
+    /** Matches the position and the time of a record that a client relies on. A prepared transaction counts too. */
+    private static final Pattern COMMIT = Pattern.compile(
+            "lsn: (\\p{XDigit}+/\\p{XDigit}+), prev [^,]*, desc: (?:COMMIT|PREPARE).*?(\\d{4}-\\d\\d-\\d\\d) (\\d\\d:\\d\\d:\\d\\d)");
+
+    private static final Map<String, String> ENVIRONMENT = Map.of("LC_ALL", "C", "LANG", "C", "TZ", "UTC");
 
     private final Programs programs;
     private final Path dataDir;
@@ -73,6 +86,68 @@ public final class WalRecords {
         return cannotRead("after " + position)
                 || dump(timeline, position, control, List.of("-n", "1"), line -> {}, deadline)
                         .isSuccess();
+    }
+
+    /** Returns where the WAL files end, on the given timeline or an earlier one. */
+    Optional<WalEnd> endOfFiles(Timeline last, ControlData.Listing control) throws PostgresException {
+        try {
+            return files(control).end(last);
+        } catch (IOException e) {
+            throw new PostgresException("cannot read the WAL segments: " + DataDirectory.reason(e), e);
+        }
+    }
+
+    private WalFiles files(ControlData.Listing control) throws PostgresException {
+        return new WalFiles(dataDir, control.number("Bytes per WAL segment"), control.number("WAL block size"));
+    }
+
+    /** Whether a standby has received a complete record after its replay position, but that record is invalid. */
+    boolean isDamagedAfter(
+            Timeline timeline, Lsn replayed, Lsn received, ControlData.Listing control, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        long page = control.number("WAL block size");
+        long header = replayed.bytes() % control.number("Bytes per WAL segment") == 0 ? LONG_HEADER : SHORT_HEADER;
+        Lsn start = new Lsn(replayed.bytes() + (replayed.bytes() % page == 0 ? header : 0));
+        if (!hasSegment(timeline, replayed, control)) {
+            return false;
+        }
+        // A primary that fails under load often leaves an incomplete record, which ends with a page. It needs no
+        // pg_waldump.
+        boolean incomplete = received.bytes() % page == 0
+                && ByteBuffer.wrap(read(timeline, start, new Lsn(start.bytes() + Long.BYTES), control))
+                                .getInt()
+                        != 0
+                && endOf(timeline, start, control).isAfter(received);
+        return !incomplete && !continuesAfter(timeline, replayed, control, deadline);
+    }
+
+    /** The commit records in a range of the WAL. {@code unread}: some of that WAL is missing, and may have more. */
+    record Commits(Optional<Instant> first, Optional<Instant> last, boolean unread) {}
+
+    /** Finds the commit records of this timeline that begin at or after {@code from} and before {@code to}. */
+    Commits commits(Timeline timeline, Lsn from, Optional<Lsn> to, ControlData.Listing control, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        Optional<Lsn> end = endOfFiles(timeline, control)
+                .filter(found -> found.timeline().equals(timeline))
+                .map(found -> Lsn.min(found.position(), to.orElse(found.position())));
+        if (end.isPresent() && !from.isBefore(end.get())) {
+            return new Commits(Optional.empty(), Optional.empty(), false);
+        }
+        if (end.isEmpty() || !hasSegment(timeline, from, control) || cannotRead("with commits after " + from)) {
+            return new Commits(Optional.empty(), Optional.empty(), true);
+        }
+        AtomicReference<Instant> first = new AtomicReference<>();
+        AtomicReference<Instant> last = new AtomicReference<>();
+        Consumer<String> reader = line -> {
+            Matcher commit = COMMIT.matcher(line);
+            if (commit.find() && Lsn.parse(commit.group(1)).isBefore(end.get())) {
+                last.set(LocalDateTime.parse(commit.group(2) + "T" + commit.group(3))
+                        .toInstant(ZoneOffset.UTC));
+                first.compareAndSet(null, last.get());
+            }
+        };
+        dump(timeline, from, control, List.of("-r", "Transaction"), reader, deadline);
+        return new Commits(Optional.ofNullable(first.get()), Optional.ofNullable(last.get()), false);
     }
 
     /** Whether a standby has the WAL up to its minimum recovery point. That is assumed without pg_waldump too. */
@@ -199,7 +274,7 @@ public final class WalRecords {
         command.addAll(List.of("-t", timeline.toString(), "-s", start.toString()));
         command.addAll(options);
         command.addAll(segmentRange(timeline, start, control));
-        Commands.Result result = Commands.run(command, Commands.C_LOCALE, deadline, onLine);
+        Commands.Result result = Commands.run(command, ENVIRONMENT, deadline, onLine);
         return result.exitCode() == 1 ? result : result.orThrow();
     }
 

@@ -94,10 +94,16 @@ class EmbeddedTlsIT {
                     Files.readString(ensemble.ca().ca()) + Files.readString(next));
             TestCertificates.Issued agent = ensemble.ca().issue("agent");
             Map<String, Object> settings = Map.of(
-                    "use_ssl", true,
-                    "cacert", both.toString(),
-                    "cert", agent.certificate().toString(),
-                    "key", agent.key().toString());
+                    "use_ssl",
+                    true,
+                    "cacert",
+                    both.toString(),
+                    "auth_data",
+                    Map.of("digest", ensemble.digest()),
+                    "cert",
+                    agent.certificate().toString(),
+                    "key",
+                    agent.key().toString());
             try (Dcs dcs = connect(ensemble, settings)) {
                 assertThat(dcs.readAll("/it", CALL).get("/it/a")).isEmpty();
             }

@@ -362,6 +362,18 @@ public final class Ensemble implements AutoCloseable {
                 clientTls.map(ZooKeeperTls::settings));
     }
 
+    /** Returns the credentials that the agents derive from the secret. */
+    String digest() throws DcsException {
+        Map<String, Object> embedded = Map.of(
+                "id", 1, "data_dir", directory.toString(), "secret", SECRET, "servers", Map.of("1", servers.get(0)));
+        return new String(
+                EmbeddedSettings.parse("zookeeper", Map.of("embedded", embedded))
+                        .orElseThrow()
+                        .clientAuth()
+                        .get("digest"),
+                StandardCharsets.UTF_8);
+    }
+
     Path stateDir(String node) throws IOException {
         return Files.createDirectories(directory.resolve("state-" + node));
     }

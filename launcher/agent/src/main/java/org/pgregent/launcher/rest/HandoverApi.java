@@ -7,20 +7,25 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Collectors;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.Floors.Floor;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.ScheduledTime;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.Peers.Peer;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.Objection;
 import org.pgregent.launcher.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -79,6 +84,8 @@ public final class HandoverApi {
         Optional<String> candidate = text(body, "candidate").or(() -> text(body, "member"));
         Optional<String> scheduled = text(body, "scheduled_at");
         boolean drain = text(body, "drain").flatMap(Conversions::bool).orElse(true);
+        boolean acceptsLoss = leader.isEmpty()
+                && text(body, "accept_data_loss").flatMap(Conversions::bool).orElse(false);
         LOG.info(
                 "received {} request with leader={} candidate={} scheduled_at={}",
                 kind.word,
@@ -90,7 +97,7 @@ public final class HandoverApi {
             return Reply.text(503, "the DCS did not answer");
         }
         try {
-            return submit(kind, new FailoverRequest(leader, candidate, scheduled, drain), cluster.get());
+            return submit(kind, new FailoverRequest(leader, candidate, scheduled, drain, acceptsLoss), cluster.get());
         } catch (Refused refused) {
             return Reply.text(refused.status, String.valueOf(refused.getMessage()));
         }
@@ -110,16 +117,15 @@ public final class HandoverApi {
                 request.leader().isPresent() && request.leader().equals(request.candidate()),
                 400,
                 "Switchover target and source are the same");
-        if (at.isEmpty()) {
-            checkCluster(kind, request, cluster);
-        }
-        FailoverRequest submitted = new FailoverRequest(request.leader(), request.candidate(), at, request.drain());
+        List<PeerAnswer> answers = at.isEmpty() ? checkCluster(kind, request, cluster) : List.of();
+        FailoverRequest submitted =
+                new FailoverRequest(request.leader(), request.candidate(), at, request.drain(), request.acceptsLoss());
         Instant requested = operations.wall();
         refuseIf(!operations.writeFailoverRequest(submitted), 503, "failed to write failover key into DCS");
         operations.wake();
         return at.isPresent()
                 ? Reply.text(202, "Switchover scheduled")
-                : await(kind, submitted, requested, cluster, settings);
+                : await(kind, submitted, requested, cluster, settings, answers);
     }
 
     private static void refuseIf(boolean condition, int status, String text) throws Refused {
@@ -157,7 +163,8 @@ public final class HandoverApi {
         return ScheduledTime.parse(text).orElseThrow().iso();
     }
 
-    private void checkCluster(Kind kind, FailoverRequest request, ClusterView cluster) throws Refused {
+    /** Returns the answers of the candidates. */
+    private List<PeerAnswer> checkCluster(Kind kind, FailoverRequest request, ClusterView cluster) throws Refused {
         refuseIf(
                 request.leader().isPresent() && !request.leader().equals(leader(cluster)),
                 412,
@@ -194,17 +201,62 @@ public final class HandoverApi {
                 request.candidate().isEmpty() && eligible.isEmpty(),
                 412,
                 notPossible + "cluster does not have members except leader");
-        boolean good = !eligible.isEmpty()
-                && operations.queryMembers(eligible).stream().anyMatch(HandoverApi::isGood);
-        refuseIf(!good, 412, notPossible + "no good candidates have been found");
+        List<PeerAnswer> answers = eligible.isEmpty() ? List.of() : operations.queryMembers(eligible);
+        refuseIf(
+                answers.stream().noneMatch(answer -> isGood(answer, request, cluster)),
+                412,
+                notPossible + "no good candidates have been found"
+                        + answers.stream()
+                                .flatMap(answer ->
+                                        answer.obstacle().map(why -> "; " + answer.name() + " is " + why).stream())
+                                .collect(Collectors.joining()));
+        return answers;
     }
 
     private static java.util.stream.Stream<Peer> peer(MemberView member) {
         return member.apiUrl().map(url -> new Peer(member.name(), url)).stream();
     }
 
-    private static boolean isGood(PeerAnswer answer) {
-        return Eligibility.checkAvailability(Candidate.of(answer)).isEmpty();
+    private static boolean isGood(PeerAnswer answer, FailoverRequest request, ClusterView cluster) {
+        // A node that keeps commits starts PostgreSQL only for such a request.
+        boolean starts = request.acceptsLoss() && answer.down();
+        // A member outside the /failsafe key reports watchdog_failed. The operator vouches that the former primary is
+        // down.
+        boolean unlisted =
+                !request.isSwitchover() && cluster.leader().isEmpty() && !cluster.failsafeAdmits(answer.name());
+        return starts
+                || Eligibility.checkAvailability(Candidate.of(answer))
+                        .filter(objection -> !unlisted || objection.clause() != Objection.Clause.NO_GUARD)
+                        .isEmpty();
+    }
+
+    /** Says what a failover in synchronous mode has cost, or why another standby was promoted. */
+    private static String describeCommits(
+            FailoverRequest request, String winner, ClusterView before, Settings settings, List<PeerAnswer> answers) {
+        if (request.isSwitchover() || !settings.sync().isOn() && !request.acceptsLoss()) {
+            return "";
+        }
+        String candidate = request.candidate().orElseThrow();
+        if (!winner.equals(candidate)) {
+            return ", which may have lacked acknowledged commits; 'regentctl failover --accept-data-loss' promotes it nevertheless";
+        }
+        // A leader that is running hands over all its WAL, unless the operator has accepted a loss.
+        boolean complete = !request.acceptsLoss()
+                && before.leaderMember().filter(MemberView::isRunning).isPresent();
+        Optional<WalEnd> end =
+                answers.stream().flatMap(answer -> answer.walEnd().stream()).findFirst();
+        boolean below = before.floors()
+                .flatMap(floors -> floors.synchronous().or(() -> floors.last().map(Floor::primaryEnd)))
+                .filter(floor -> end.filter(own -> own.contains(floor, before.historyOf(floor.timeline())))
+                        .isEmpty())
+                .isPresent();
+        boolean alone = before.bindingSync(settings)
+                .map(sync -> sync.votesNeededBy(new NodeName(candidate)) == 0)
+                .orElse(false);
+        return complete || alone && !below
+                ? ""
+                : "; the commits after %s %s lost"
+                        .formatted(end.map(WalEnd::toString).orElse("the end of its WAL"), below ? "are" : "may be");
     }
 
     private static Optional<String> leader(ClusterView cluster) {
@@ -212,7 +264,13 @@ public final class HandoverApi {
     }
 
     /** Polls the DCS until the leader changes, the request is dropped or the wait times out, and reports the result. */
-    private Reply await(Kind kind, FailoverRequest submitted, Instant requested, ClusterView before, Settings settings)
+    private Reply await(
+            Kind kind,
+            FailoverRequest submitted,
+            Instant requested,
+            ClusterView before,
+            Settings settings,
+            List<PeerAnswer> answers)
             throws InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
         boolean drained = false;
@@ -231,13 +289,14 @@ public final class HandoverApi {
                         submitted.candidate().map(leader.get()::equals).orElse(true);
                 return Reply.text(
                         200,
-                        isRequestedCandidate
-                                ? "Successfully %s to \"%s\"".formatted(kind.done, leader.get())
-                                : "%s to \"%s\" instead of \"%s\""
-                                        .formatted(
-                                                kind.doneTitle,
-                                                leader.get(),
-                                                submitted.candidate().get()));
+                        (isRequestedCandidate
+                                        ? "Successfully %s to \"%s\"".formatted(kind.done, leader.get())
+                                        : "%s to \"%s\" instead of \"%s\""
+                                                .formatted(
+                                                        kind.doneTitle,
+                                                        leader.get(),
+                                                        submitted.candidate().get()))
+                                + describeCommits(submitted, leader.get(), before, settings, answers));
             }
             boolean cleared = now.map(
                             c -> c.failover().map(r -> r.value().isEmpty()).orElse(true))

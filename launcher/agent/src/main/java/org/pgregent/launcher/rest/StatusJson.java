@@ -54,7 +54,8 @@ final class StatusJson {
         if (node.sync().abstains()) {
             json.put(SyncStatus.ABSTAINS, true);
         }
-        if (node.unguarded() || node.sync().abstains()) {
+        pg.sync().obstacle().ifPresent(why -> json.put(SyncStatus.OBSTACLE, why));
+        if (node.unguarded() || node.sync().abstains() || pg.sync().obstacle().isPresent()) {
             // Report watchdog_failed, so that Patroni members ignore this node's WAL position in a leader election.
             json.put("watchdog_failed", true);
         }

@@ -14,6 +14,7 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Lsn;
@@ -113,7 +114,9 @@ final class FakeNodeOperations implements NodeOperations {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
-                Optional.empty());
+                Optional.empty(),
+                Evidence.NONE,
+                false);
         return decider.decide(cluster, node, settings, new Now(nanos, wall(), 0), memory);
     }
 

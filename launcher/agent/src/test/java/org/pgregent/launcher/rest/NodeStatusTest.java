@@ -16,6 +16,7 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -69,7 +70,9 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
-                Optional.empty());
+                Optional.empty(),
+                Evidence.NONE,
+                false);
         Cycle cycle = new Cycle(
                 cluster,
                 node,

@@ -91,6 +91,10 @@ final class Rotation {
                 nodes.addAll(invitation.gatherMembers(machines.stream()
                         .filter(name -> !name.equals(own.node().name()))
                         .toList()));
+                ServerList servers = newQuorum(local);
+                pending.noteRecipients(machines);
+                own.prepare(NodeFiles.installation(own.node(), own.publicKey(), ca, settings, servers));
+                invitation.install(servers);
                 requireAllKnown(invitation, machines, without);
                 requireOnePrimary(invitation);
                 String others = unconfirmedPrivileges(invitation);
@@ -101,10 +105,6 @@ final class Rotation {
                     }
                 }
                 awaitReplay(invitation);
-                ServerList servers = newQuorum(local);
-                pending.noteRecipients(machines);
-                own.prepare(NodeFiles.installation(own.node(), own.publicKey(), ca, settings, servers));
-                invitation.install(servers);
                 rotate(invitation);
             } catch (IOException | CtlException e) {
                 SetupException failure = new SetupException(SetupCommand.describe(e) + ". " + outcome);

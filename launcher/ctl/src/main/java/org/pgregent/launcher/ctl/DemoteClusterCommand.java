@@ -6,7 +6,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -47,6 +49,19 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
 
     DemoteClusterCommand() {
         super("demote", "demotion", "standby_leader");
+    }
+
+    /** After a drill at the other site, for example, the new source lacks this primary's commits. */
+    @Override
+    List<String> warnings(Member leader) throws CtlException {
+        List<String> warnings = new ArrayList<>();
+        List<String> hosts = host.map(text -> List.of(text.split(","))).orElse(List.of());
+        for (int i = 0; i < hosts.size(); i++) {
+            HostPort server =
+                    new HostPort(hosts.get(i).strip(), port.isEmpty() ? 5432 : port.get(Math.min(i, port.size() - 1)));
+            new SourceCheck(connector().config()).warning(server, leader).ifPresent(warnings::add);
+        }
+        return warnings;
     }
 
     @Override

@@ -11,7 +11,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Promote the specified member, even if the cluster has no leader and does not elect one automatically.",
             "",
-            "Transactions that the candidate has not received are lost, so check its lag first. If the leader is healthy, use switchover."
+            "In synchronous mode, a standby that has more of the acknowledged commits is promoted instead. Otherwise, transactions that the candidate has not received are lost, so check its lag first. If the leader is healthy, use switchover."
         },
         footer = {"", "  regentctl failover --candidate node2"})
 final class FailoverCommand extends CtlCommand {
@@ -25,10 +25,16 @@ final class FailoverCommand extends CtlCommand {
     @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
+    @Option(
+            names = "--accept-data-loss",
+            description =
+                    "Promote the candidate even if another node has commits that it lacks. That node is then rewound.")
+    private boolean acceptsLoss;
+
     @Override
     int run() throws CtlException {
         var options = new HandoverDialog.HandoverOptions(
-                "failover", Optional.empty(), candidate, Optional.empty(), force, true);
+                "failover", Optional.empty(), candidate, Optional.empty(), force, true, acceptsLoss);
         new HandoverDialog(terminal(), connector().api(), cluster(cluster), options).run();
         return 0;
     }

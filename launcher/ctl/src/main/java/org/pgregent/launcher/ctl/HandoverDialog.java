@@ -31,7 +31,8 @@ final class HandoverDialog {
             Optional<String> candidate,
             Optional<String> scheduled,
             boolean force,
-            boolean drain) {
+            boolean drain,
+            boolean acceptsLoss) {
 
         boolean isSwitchover() {
             return action.equals("switchover");
@@ -134,6 +135,10 @@ final class HandoverDialog {
                         "Are you sure you want to failover to the asynchronous node " + candidate.orElse("") + "?")) {
             throw new CtlException("Aborting failover");
         }
+        if (leader.isEmpty()) {
+            terminal.printError(
+                    "Warning: make sure that the former primary is down. If it runs and no member can reach its agent, there will be two primaries.");
+        }
         String what = at.isPresent()
                 ? "schedule switchover of cluster " + state.scope() + " at "
                         + at.get().iso()
@@ -169,6 +174,9 @@ final class HandoverDialog {
         if (!options.drain()) {
             body.put("drain", false);
         }
+        if (options.acceptsLoss()) {
+            body.put("accept_data_loss", true);
+        }
         Optional<String> url =
                 leader.or(() -> state.member(candidate.orElse(""))).flatMap(Member::api);
         Answer answer;
@@ -180,7 +188,8 @@ final class HandoverDialog {
                     options.isSwitchover() ? leader.map(Member::name) : Optional.empty(),
                     candidate,
                     at.map(ScheduledTime::iso),
-                    options.drain()));
+                    options.drain(),
+                    options.acceptsLoss()));
             show();
             return;
         }

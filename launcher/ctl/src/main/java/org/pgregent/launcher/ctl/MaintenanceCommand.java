@@ -39,6 +39,7 @@ abstract class MaintenanceCommand extends CtlCommand {
         if (state.paused() == pause) {
             throw new CtlException(pause ? "Cluster is already paused" : "Cluster is not paused");
         }
+        confirm(state);
         Map<String, Object> change = new HashMap<>();
         change.put("pause", pause ? true : null);
         Answer answer = patchFirstReachable(state, change);
@@ -55,6 +56,9 @@ abstract class MaintenanceCommand extends CtlCommand {
         terminal().println("Success: cluster management is " + (pause ? "paused" : "resumed"));
         return 0;
     }
+
+    /** Lets the command ask before it changes anything. */
+    void confirm(ClusterState state) throws CtlException {}
 
     private Answer patchFirstReachable(ClusterState state, Map<String, Object> change) throws CtlException {
         for (Member member : state.leaderFirst()) {

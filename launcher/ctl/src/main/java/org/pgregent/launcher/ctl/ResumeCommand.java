@@ -1,6 +1,12 @@
 package org.pgregent.launcher.ctl;
 
+import java.io.IOException;
+import java.util.Optional;
+import org.pgregent.launcher.ctl.client.ClusterState;
+import org.pgregent.launcher.ctl.client.CtlException;
+import org.pgregent.launcher.ctl.client.Member;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 
 @Command(
         name = "resume",
@@ -11,7 +17,37 @@ import picocli.CommandLine.Command;
         })
 final class ResumeCommand extends MaintenanceCommand {
 
+    @Option(names = "--force", description = "Do not ask if the primary has no agent.")
+    private boolean force;
+
     ResumeCommand() {
         super(false);
+    }
+
+    /** In maintenance mode a primary outlives its agent, and afterwards nothing would stop it before a failover. */
+    @Override
+    void confirm(ClusterState state) throws CtlException {
+        Optional<Member> leader = state.leader();
+        boolean unattended = leader.isPresent()
+                ? !answers(leader.get())
+                : state.members().stream()
+                        .anyMatch(member -> member.text("state").equals(Optional.of("streaming")));
+        if (unattended && !force) {
+            terminal()
+                    .printError(
+                            "Warning: the primary may be running without an agent. After the resume, a standby is promoted, and there would be two primaries. Start that agent, or stop that PostgreSQL.");
+            if (!terminal().confirm("Resume nevertheless?")) {
+                throw new CtlException("Aborting resume");
+            }
+        }
+    }
+
+    private boolean answers(Member member) throws CtlException {
+        try {
+            connector().api().get(MemberSelection.api(member) + "/patroni");
+            return true;
+        } catch (IOException e) {
+            return false;
+        }
     }
 }

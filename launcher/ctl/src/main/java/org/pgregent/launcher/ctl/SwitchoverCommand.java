@@ -67,7 +67,8 @@ final class SwitchoverCommand extends CtlCommand {
             return new SwitchoverCheck(terminal(), connector().api())
                     .run(cluster(cluster).state(), leader, candidate, !noDrain);
         }
-        var options = new HandoverDialog.HandoverOptions("switchover", leader, candidate, scheduled, force, !noDrain);
+        var options =
+                new HandoverDialog.HandoverOptions("switchover", leader, candidate, scheduled, force, !noDrain, false);
         new HandoverDialog(terminal(), connector().api(), cluster(cluster), options).run();
         return 0;
     }

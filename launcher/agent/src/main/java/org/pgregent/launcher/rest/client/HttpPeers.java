@@ -256,12 +256,17 @@ public final class HttpPeers implements Peers {
                 fields.get("tags") instanceof Map<?, ?> tags ? tags(tags) : Tags.NONE,
                 Boolean.TRUE.equals(fields.get("watchdog_failed")) && !abstains,
                 false,
-                abstains);
+                abstains,
+                Optional.ofNullable(fields.get(SyncStatus.OBSTACLE)).map(text -> loggable(text.toString())));
     }
 
-    /** Returns false if the response names a member other than {@code peer}, as when two share an address. */
+    /** Returns false if the response names another member or system than {@code peer}, as when two share an address. */
     private static boolean isOf(Peer peer, Map<String, Object> document) {
-        return nameIn(document).map(peer.name().value()::equals).orElse(true);
+        Object system = document.get("database_system_identifier");
+        return nameIn(document).map(peer.name().value()::equals).orElse(true)
+                && peer.system()
+                        .filter(id -> system != null && !id.value().equals(system.toString()))
+                        .isEmpty();
     }
 
     private static Optional<String> nameIn(Map<String, Object> document) {

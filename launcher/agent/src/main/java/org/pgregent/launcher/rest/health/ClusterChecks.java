@@ -61,7 +61,22 @@ final class ClusterChecks {
                     "Start the DCS servers, and check the network"));
         }
         if (settings.paused()) {
-            findings.add(warning(Check.PAUSE, "The cluster is paused", "Run 'regentctl resume' after the maintenance"));
+            boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
+                    || cluster.leaderMember()
+                                    .flatMap(this::report)
+                                    .filter(report -> report.facts().contains(Fact.CANNOT_LEAD))
+                                    .isPresent()
+                            && cluster.members().stream().anyMatch(ClusterChecks::streams);
+            findings.add(
+                    unattended
+                            ? warning(
+                                    Check.PAUSE,
+                                    "The cluster is paused, and the primary runs without an agent",
+                                    "Start its agent before 'regentctl resume', or there will be two primaries")
+                            : warning(
+                                    Check.PAUSE,
+                                    "The cluster is paused",
+                                    "Run 'regentctl resume' after the maintenance"));
         }
         if (cluster.leader().isEmpty()) {
             findings.add(new Finding(
@@ -137,6 +152,19 @@ final class ClusterChecks {
     private Optional<Finding> replication(MemberView member) {
         boolean leads = cluster.isLeader(member.name());
         String remedy = "Run 'regentctl explain -m %s', and read PostgreSQL's log there".formatted(member.name());
+        if (member.fields().containsKey(MemberView.KEEPS_COMMITS)) {
+            return Optional.of(new Finding(
+                    Check.KEPT_COMMITS,
+                    true,
+                    "%s has commits that the %s lacks, so it keeps its data and stays stopped"
+                            .formatted(member.name(), cluster.isStandbyCluster() ? "source" : "primary"),
+                    "To continue with its commits, run '%s'. To discard them, run 'regentctl reinit CLUSTER %s'"
+                            .formatted(
+                                    cluster.isStandbyCluster()
+                                            ? "regentctl promote-cluster"
+                                            : "regentctl failover --candidate " + member.name() + " --accept-data-loss",
+                                    member.name())));
+        }
         if (!member.isRunning()) {
             return Optional.of(new Finding(
                     leads ? Check.LEADER : Check.REPLICATION,

@@ -18,6 +18,7 @@ public record Finding(Check check, boolean critical, String problem, String reme
         AGENT,
         FAILOVER,
         REPLICATION,
+        KEPT_COMMITS,
         LAG,
         SYNCHRONOUS_STANDBY,
         SLOT,

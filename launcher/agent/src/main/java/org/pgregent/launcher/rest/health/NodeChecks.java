@@ -25,6 +25,7 @@ import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
@@ -79,6 +80,7 @@ public final class NodeChecks {
         List<Dcs.Server> servers = dcs.servers(TIMEOUT);
         findings.addAll(dcsServers(servers));
         cycle.ifPresent(last -> findings.addAll(witnesses(servers, last.cluster(), now)));
+        cycle.flatMap(this::hangingDisk).ifPresent(findings::add);
         disk(findings);
         Set<Path> certificates =
                 new TreeSet<>(certificateFiles(configuration.get()).toList());
@@ -130,7 +132,12 @@ public final class NodeChecks {
         if (hostsOne && serving - 1 <= servers.size() / 2) {
             facts.add(Fact.HOLDS_DCS_MAJORITY);
         }
-        if (running.isEmpty() || !guarded) {
+        Optional<String> obstacle = running.flatMap(postgres -> postgres.sync().obstacle());
+        obstacle.ifPresent(why -> findings.add(warning(
+                Check.FAILOVER,
+                name + " cannot be promoted, because it is " + why,
+                "Correct postgresql.auto.conf there")));
+        if (running.isEmpty() || !guarded || obstacle.isPresent()) {
             facts.add(Fact.CANNOT_LEAD);
         }
         return new NodeReport(findings, version, facts, List.copyOf(lagging.keySet()));
@@ -174,6 +181,19 @@ public final class NodeChecks {
                         .formatted(which, expiry.isBefore(now) ? "expired" : "expires", expiry),
                 "Run 'regent renew' %s. 'systemctl status pgregent-renew.timer pgregent-renew' shows the cause"
                         .formatted(where));
+    }
+
+    private Optional<Finding> hangingDisk(Cycle cycle) {
+        return cycle.decision()
+                .memory()
+                .leader()
+                .stuckFor(new Now(cycle.atNanos(), cycle.wall(), 0))
+                .map(
+                        time -> new Finding(
+                                Check.DISK,
+                                true,
+                                "The primary %s cannot write WAL, so no transaction commits".formatted(name),
+                                "Check its volume. A standby takes over after primary_start_timeout; 'regentctl failover' does not wait"));
     }
 
     private void disk(List<Finding> findings) {

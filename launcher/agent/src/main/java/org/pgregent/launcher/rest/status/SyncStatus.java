@@ -20,6 +20,9 @@ public record SyncStatus(SyncSettings.Mode voterIn, boolean holdsClients, boolea
     /** The {@code GET /patroni} field that tells members to ignore this node's WAL position in an election. */
     public static final String ABSTAINS = "regent_abstains";
 
+    /** A pgregent-specific field that says why this standby cannot be promoted. */
+    public static final String OBSTACLE = "regent_obstacle";
+
     static SyncStatus of(Optional<Cycle> last, PostgresView postgres, boolean dcsFresh) {
         boolean mayLackCommits = postgres.isReplica() && postgres.sync().abstains();
         if (last.isEmpty()) {

@@ -11,6 +11,7 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -84,8 +85,21 @@ class LagAndVersionsTest {
     private static Cycle cycle(Map<String, Object> fieldsOfN2, long replayLag, Replica... replicas) {
         var members = List.of(new MemberView(N1, AGENT, empty(), "1"), new MemberView(N2, fieldsOfN2, empty(), "1"));
         var cluster = new ClusterView(
-                true, 0, empty(), empty(), empty(), empty(), members, empty(), empty(), empty(), empty(), empty(),
-                empty());
+                true,
+                0,
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                members,
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                Evidence.NONE,
+                false);
         var wal = new PostgresView.Wal(empty(), behind(0), behind(replayLag), empty(), empty(), false, empty());
         var postgres = new PostgresView(
                 PostgresView.DataDir.PRESENT,

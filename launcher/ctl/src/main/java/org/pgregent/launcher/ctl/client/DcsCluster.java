@@ -2,6 +2,7 @@ package org.pgregent.launcher.ctl.client;
 
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -153,8 +154,20 @@ public final class DcsCluster implements Cluster {
     @Override
     public void remove() throws CtlException {
         try {
-            for (String key : snapshot().entries().keySet()) {
+            ClusterView before = view();
+            // No node is elected without the initialize key, and none while the leader key exists.
+            List<String> keys = snapshot().entries().keySet().stream()
+                    .sorted(Comparator.comparing(
+                            key -> key.equals(layout.initialize()) ? 0 : key.equals(layout.leader()) ? 2 : 1))
+                    .toList();
+            for (String key : keys) {
                 dcs.delete(key, Expect.anything(), TIMEOUT);
+            }
+            // The agents must be able to tell this from a loss of the DCS, after which they keep what they know.
+            if (before.floors().isPresent() || before.evidence().removedAt() > 0) {
+                long time =
+                        Math.max(System.currentTimeMillis(), before.evidence().removedAt() + 1);
+                put(layout.removed(), layout.renderText(Long.toString(time)), Expect.anything());
             }
         } catch (DcsException e) {
             throw dcsError("delete the cluster from", e);

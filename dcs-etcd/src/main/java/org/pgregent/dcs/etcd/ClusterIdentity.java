@@ -1,0 +1,46 @@
+package org.pgregent.dcs.etcd;
+
+import java.util.HashMap;
+import java.util.Map;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Keeps the agent from moving to another etcd cluster when one of its addresses is wrong. Thread-safe. */
+final class ClusterIdentity {
+
+    private static final Logger LOG = LoggerFactory.getLogger(ClusterIdentity.class);
+
+    private final Map<Endpoint, Long> reported = new HashMap<>();
+    private long current;
+
+    /**
+     * Whether a server with this cluster ID may be used. Zero stands for an unknown ID. The cluster counts as rebuilt if a
+     * server that belonged to it has a new ID, or if most servers have that ID.
+     */
+    synchronized boolean admits(Endpoint server, long id, int servers) {
+        if (id == 0) {
+            return true;
+        }
+        Long before = reported.put(server, id);
+        if (current != 0 && id != current) {
+            boolean rebuilt = before != null && before == current
+                    || 2 * reported.values().stream().filter(each -> each == id).count() > servers;
+            if (!rebuilt) {
+                if (before == null || before != id) {
+                    LOG.warn(
+                            "Not using the etcd server {}: its cluster ID is {}, and that of the others is {}",
+                            server,
+                            Long.toHexString(id),
+                            Long.toHexString(current));
+                }
+                return false;
+            }
+            LOG.warn(
+                    "The etcd cluster has been rebuilt: its ID has changed from {} to {}",
+                    Long.toHexString(current),
+                    Long.toHexString(id));
+        }
+        current = id;
+        return true;
+    }
+}

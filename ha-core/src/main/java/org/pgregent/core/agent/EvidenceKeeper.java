@@ -1,0 +1,58 @@
+package org.pgregent.core.agent;
+
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.NodeView;
+import org.pgregent.core.port.Postgres;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Keeps the {@link Evidence} up to date and saved. Used only by the HA loop thread. */
+final class EvidenceKeeper {
+
+    private static final Logger LOG = LoggerFactory.getLogger(EvidenceKeeper.class);
+
+    private final Postgres postgres;
+    private final String basePath;
+    private Evidence evidence;
+    private Optional<Floors> published = Optional.empty();
+    private boolean outdated;
+
+    /** The evidence of another scope or namespace is not used. */
+    EvidenceKeeper(Postgres postgres, String basePath) {
+        this.postgres = postgres;
+        this.basePath = basePath;
+        this.evidence = postgres.savedEvidence()
+                .flatMap(Json::object)
+                .filter(fields -> basePath.equals(fields.get("path")))
+                .map(Evidence::of)
+                .orElse(Evidence.NONE);
+    }
+
+    /** Learns from the keys that were read, and returns them as the HA rules must see them. */
+    ClusterView correct(ClusterView dcs, NodeView node) {
+        Evidence next = evidence.updated(dcs, published, node);
+        published = dcs.floors();
+        if (!next.equals(evidence)) {
+            Map<String, Object> fields = new TreeMap<>(next.fields());
+            fields.put("path", basePath);
+            postgres.saveEvidence(Json.spaced(fields));
+            evidence = next;
+        }
+        ClusterView corrected = dcs.correctedBy(evidence, node);
+        if (corrected.outdated() && !outdated) {
+            LOG.warn(
+                    "The DCS has returned to an earlier state: it has the primary at {}, but this node has seen it at {}."
+                            + " Its /leader and /sync keys are not trusted until a primary has written them again",
+                    published.flatMap(Floors::last).orElseThrow().primaryEnd(),
+                    evidence.floors().last().orElseThrow().primaryEnd());
+        }
+        outdated = corrected.outdated();
+        return corrected;
+    }
+}

@@ -1,0 +1,126 @@
+package org.pgregent.core.model;
+
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import org.pgregent.core.model.PostgresView.DataDir;
+
+/**
+ * What this node has learned about its cluster. It is saved in the state directory, and does not expire, because the DCS
+ * can lose its data, return to a snapshot, or be one of two.
+ *
+ * @param members the REST API URLs of the nodes that have been members
+ * @param removedAt the value of the /regent_removed key; a higher one supersedes this evidence
+ */
+public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<String, String> members, long removedAt) {
+
+    public static final Evidence NONE = new Evidence(Optional.empty(), Floors.NONE, new TreeMap<>(), 0);
+
+    /** Every absent member costs a request now and then, so a cluster whose members change their names forgets some. */
+    private static final int ABSENT_MAX = 32;
+
+    public Evidence {
+        members = Collections.unmodifiableSortedMap(new TreeMap<>(members));
+    }
+
+    /** Returns this evidence if it is about the cluster in the DCS, and no operator has removed that cluster since. */
+    public Evidence validFor(ClusterView dcs) {
+        boolean sameCluster = dcs.systemId().isEmpty() || dcs.systemId().equals(system);
+        long removed = dcs.evidence().removedAt;
+        return sameCluster && removed <= removedAt
+                ? this
+                : new Evidence(dcs.systemId(), Floors.NONE, new TreeMap<>(), removed);
+    }
+
+    /** Adds what an HA cycle has read. {@code last} is what the DCS had published in the cycle before. */
+    public Evidence updated(ClusterView dcs, Optional<Floors> last, NodeView node) {
+        Evidence valid = validFor(dcs);
+        return !dcs.reachable() || dcs.systemId().isEmpty()
+                ? valid
+                : new Evidence(
+                        valid.system,
+                        valid.floors(dcs, last, node.postgres()),
+                        valid.members(dcs, node),
+                        valid.removedAt);
+    }
+
+    private Floors floors(ClusterView dcs, Optional<Floors> last, PostgresView pg) {
+        if (dcs.wasLedWithoutFloors()) {
+            return Floors.NONE;
+        }
+        Floors published = dcs.floors().orElse(Floors.NONE);
+        // A leader that knows of higher floors publishes them. So if this node streams from one that keeps writing
+        // lower ones, the higher ones belong to a history that this node does not have.
+        boolean followsLower = pg.isStreaming()
+                && floors.isAheadOf(published)
+                && last.filter(published::isAheadOf).isPresent();
+        if (followsLower || pg.dataDir() == DataDir.EMPTY || pg.dataDir() == DataDir.UNFINISHED) {
+            return published;
+        }
+        Floors all = floors.plus(published);
+        return pg.control()
+                .map(control -> all.trimmed(control.latestTimeline()))
+                .orElse(all);
+    }
+
+    private SortedMap<String, String> members(ClusterView dcs, NodeView node) {
+        SortedMap<String, String> known = new TreeMap<>(members);
+        known.keySet().removeIf(name -> hasLeft(new NodeName(name), dcs, node));
+        dcs.members().forEach(member -> member.apiUrl()
+                .ifPresent(url -> known.put(member.name().value(), url)));
+        known.keySet().stream()
+                .filter(name -> dcs.member(new NodeName(name)).isEmpty())
+                .sorted(Comparator.reverseOrder())
+                .skip(ABSENT_MAX)
+                .toList()
+                .forEach(known::remove);
+        return known;
+    }
+
+    /** A node that is a primary while this one streams from its own leader has been made a cluster of its own. */
+    private static boolean hasLeft(NodeName name, ClusterView dcs, NodeView node) {
+        PeerAnswers peers = node.peers();
+        return node.postgres().isStreaming()
+                && node.postgres().upstream().filter(dcs::isMember).isPresent()
+                && dcs.leaderMember().filter(MemberView::reportsPrimary).isPresent()
+                && peers.queriedNanos()
+                        .filter(at -> dcs.readNanos() - at < peers.maxAge().toNanos())
+                        .isPresent()
+                && peers.answers().stream().anyMatch(answer -> answer.name().equals(name) && answer.writable());
+    }
+
+    public Map<String, Object> fields() {
+        return new TreeMap<>(Map.of(
+                "system",
+                system.map(SystemId::value).orElse(""),
+                "floors",
+                floors.fields(),
+                "members",
+                members,
+                "removed_at",
+                removedAt));
+    }
+
+    public static Evidence of(Map<String, Object> fields) {
+        SortedMap<String, String> members = new TreeMap<>();
+        if (fields.get("members") instanceof Map<?, ?> urls) {
+            urls.forEach((name, url) -> members.put(String.valueOf(name), String.valueOf(url)));
+            members.keySet().removeIf(name -> !NodeName.isValid(name));
+        }
+        return new Evidence(
+                Optional.of(String.valueOf(fields.get("system")))
+                        .filter(SystemId::isValid)
+                        .map(SystemId::new),
+                fields.get("floors") instanceof Map<?, ?> floors ? Floors.of(floors) : Floors.NONE,
+                members,
+                fields.get("removed_at") instanceof Number time ? time.longValue() : 0);
+    }
+
+    /** Returns the evidence that the DCS itself has: when {@code regentctl remove} last removed the cluster. */
+    public static Evidence ofRemoval(long removedAt) {
+        return new Evidence(Optional.empty(), Floors.NONE, new TreeMap<>(), removedAt);
+    }
+}

@@ -1,0 +1,154 @@
+package org.pgregent.core.model;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What the primaries have published about the commits that must survive, for each of the last timelines. A floor never
+ * sinks; only an operator can remove it. ADR 21 explains the design.
+ *
+ * @param acceptedBefore an operator has accepted the loss of whatever this timeline lacks of the earlier ones
+ */
+public record Floors(List<Floor> floors, long acceptedBefore) {
+
+    public static final Floors NONE = new Floors(List.of(), 0);
+
+    /** How many timelines the /status key covers. A node that is away for longer has saved its own. */
+    private static final int PUBLISHED_MAX = 4;
+
+    /**
+     * The floor of one timeline.
+     *
+     * @param position in synchronous mode, the end of a record that the required standbys have flushed, or zero if there
+     *     is none yet; otherwise {@code written} minus maximum_lag_on_failover
+     * @param written the primary's own flush position
+     */
+    public record Floor(Timeline timeline, Lsn position, Lsn written, boolean synchronous) {
+
+        public WalEnd end() {
+            return new WalEnd(timeline, position);
+        }
+
+        public WalEnd primaryEnd() {
+            return new WalEnd(timeline, written);
+        }
+
+        private Floor merged(Floor other) {
+            Floor later = written.isAfter(other.written) ? this : other;
+            return synchronous && other.synchronous
+                    ? new Floor(timeline, Lsn.max(position, other.position), later.written, true)
+                    : later;
+        }
+    }
+
+    public Floors {
+        SortedMap<Timeline, Floor> merged = new TreeMap<>();
+        floors.stream()
+                .filter(floor -> floor.timeline().number() >= acceptedBefore)
+                .forEach(floor -> merged.merge(floor.timeline(), floor, Floor::merged));
+        floors = List.copyOf(merged.values());
+    }
+
+    public Optional<Floor> last() {
+        return floors.stream().reduce((earlier, later) -> later);
+    }
+
+    /** Returns what every primary must have in synchronous mode. A new timeline has no floor of its own at first. */
+    public Optional<WalEnd> synchronous() {
+        return floors.stream()
+                .filter(floor -> !floor.synchronous() || !floor.position().isZero())
+                .reduce((earlier, later) -> later)
+                .filter(Floor::synchronous)
+                .map(Floor::end);
+    }
+
+    /** Returns the floors that a node on this timeline may hold commits for. */
+    public List<WalEnd> upTo(Timeline timeline) {
+        return floors.stream()
+                .filter(floor -> !timeline.isBefore(floor.timeline())
+                        && !floor.position().isZero())
+                .map(Floor::end)
+                .toList();
+    }
+
+    /** Whether both name a primary's position, and this one's is later. */
+    public boolean isAheadOf(Floors other) {
+        return last().flatMap(own -> other.last().filter(its -> own.primaryEnd().isAheadOf(its.primaryEnd())))
+                .isPresent();
+    }
+
+    public Floors plus(Floors other) {
+        return new Floors(
+                Stream.concat(floors.stream(), other.floors.stream()).toList(),
+                Math.max(acceptedBefore, other.acceptedBefore));
+    }
+
+    public Floors accepting(Timeline timeline) {
+        return new Floors(floors, timeline.number());
+    }
+
+    /** Forgets the older timelines, except the one that a node on the given timeline would leave. */
+    public Floors trimmed(Timeline own) {
+        Optional<Timeline> kept = upTo(own).stream().map(WalEnd::timeline).reduce((earlier, later) -> later);
+        return new Floors(
+                floors.stream()
+                        .filter(floor -> floors.indexOf(floor) >= floors.size() - PUBLISHED_MAX
+                                || kept.equals(Optional.of(floor.timeline())))
+                        .toList(),
+                acceptedBefore);
+    }
+
+    /** All values are strings, so that a parsed document equals the one that was written. */
+    public Map<String, Object> fields() {
+        Map<String, Object> fields = new TreeMap<>();
+        for (Floor floor : floors) {
+            fields.put(
+                    floor.timeline().toString(),
+                    new TreeMap<>(Map.of(
+                            floor.synchronous() ? "synchronous" : "asynchronous",
+                            floor.position().toString(),
+                            "written",
+                            floor.written().toString())));
+        }
+        if (acceptedBefore > 0) {
+            fields.put("accepted_before", Long.toString(acceptedBefore));
+        }
+        return fields;
+    }
+
+    /** Parses {@link #fields}, and leaves out whatever is invalid. */
+    public static Floors of(Map<?, ?> fields) {
+        List<Floor> floors = new ArrayList<>();
+        fields.forEach((key, value) -> {
+            if (value instanceof Map<?, ?> floor) {
+                boolean synchronous = floor.containsKey("synchronous");
+                timeline(key)
+                        .flatMap(timeline -> lsn(floor.get(synchronous ? "synchronous" : "asynchronous"))
+                                .flatMap(position -> lsn(floor.get("written"))
+                                        .map(written -> new Floor(timeline, position, written, synchronous))))
+                        .ifPresent(floors::add);
+            }
+        });
+        return new Floors(
+                floors,
+                timeline(fields.get("accepted_before")).map(Timeline::number).orElse(0L));
+    }
+
+    private static Optional<Timeline> timeline(@Nullable Object value) {
+        return value instanceof String text && text.matches("\\d{1,10}")
+                ? Timeline.of(Long.parseLong(text))
+                : Optional.empty();
+    }
+
+    private static Optional<Lsn> lsn(@Nullable Object value) {
+        return value instanceof String text && text.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}")
+                ? Optional.of(Lsn.parse(text))
+                : Optional.empty();
+    }
+}

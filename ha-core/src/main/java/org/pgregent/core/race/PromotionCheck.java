@@ -1,0 +1,271 @@
+package org.pgregent.core.race;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+import org.pgregent.core.decide.PromotionMemory;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.Floors.Floor;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers.PeerAnswer;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
+
+/**
+ * Decides whether a node may become the primary. It asks three questions: can the node be promoted, is the former primary
+ * stopped, and does the node have the acknowledged commits? A request for a failover waives the last, and nothing waives
+ * the others. The same check runs in the election, again before the promotion, and for the members that a leader
+ * considers as its successors.
+ */
+public final class PromotionCheck {
+
+    private static final Duration ANSWERS_SOON = Duration.ofMillis(100);
+
+    private PromotionCheck() {}
+
+    /**
+     * Checks this standby, before or after it has acquired the leader key. The check is repeated then, because this
+     * process may have been frozen while another node was the leader.
+     *
+     * @param requested whether a request chooses among the standbys, instead of their WAL positions
+     */
+    public static Verdict evaluate(Situation s, boolean requested) {
+        Candidate me = me(s);
+        boolean waived = requested && s.isFailoverCandidate();
+        return firstVerdict(
+                () -> lost(Eligibility.checkPromotable(me)),
+                () -> waived ? Optional.empty() : lost(checkCommits(s, me, requested)),
+                () -> s.iLead() ? Optional.empty() : awaitFormerPrimary(s, requested, waived),
+                () -> Race.requireResponses(s, answersSince(s), ANSWERS_SOON),
+                () -> FormerPrimary.checkStillPrimary(s).map(Verdict.Lost::new),
+                () -> FormerPrimary.checkUnreachable(s)
+                        .map(why -> s.iLead()
+                                ? new Verdict.Lost(why)
+                                : new Verdict.Wait(why, FormerPrimary.recheckDelay(s))),
+                () -> requested
+                        ? Optional.empty()
+                        : Race.reasonToYield(s, me.walEnd().orElseThrow()).map(Verdict.Lost::new),
+                () -> waived ? betterCandidate(s, me) : Votes.checkQuorum(s).map(Verdict.Lost::new));
+    }
+
+    /** A standby that has exited during its promotion reports too little WAL at first, so its earlier position counts. */
+    private static Candidate me(Situation s) {
+        return s.memory()
+                .promotion()
+                .check()
+                .flatMap(PromotionMemory.Check::walEnd)
+                .map(end -> Candidate.of(s.node(), Optional.of(end.timeline()), Optional.of(end.position())))
+                .orElseGet(() -> Candidate.of(s.node()));
+    }
+
+    /** A switchover requires all WAL, which replaces the limit on the lag. */
+    private static Optional<Objection> checkCommits(Situation s, Candidate me, boolean requested) {
+        return Eligibility.checkCommits(me, s.cluster(), s.settings())
+                .filter(objection -> !requested || objection.clause() != Objection.Clause.LAGGING);
+    }
+
+    private static Optional<Verdict> awaitFormerPrimary(Situation s, boolean requested, boolean waived) {
+        // A standby leader discards no WAL, so its election need not wait for a former leader's last WAL.
+        Optional<String> mayReturn = requested
+                ? FormerPrimary.mayReturnAfterAnOutage(s)
+                : FormerPrimary.mayComeBack(s)
+                        .or(() -> FormerPrimary.stillSendsWal(s))
+                        .filter(why -> !s.inStandbyCluster());
+        return FormerPrimary.checkDcsDataLoss(s)
+                .or(() -> FormerPrimary.checkStartingMembers(s).filter(why -> !waived))
+                .or(() -> mayReturn)
+                .map(why -> new Verdict.Wait(why, Race.SOON));
+    }
+
+    /** Votes count only from when this node has the leader key, because until then another primary may commit more. */
+    private static long answersSince(Situation s) {
+        if (!s.iLead()) {
+            return s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
+        }
+        return s.memory()
+                .sync()
+                .leadsSince()
+                .filter(any -> Votes.needed(s) > 0)
+                .orElse(s.memory().startedNanos());
+    }
+
+    /** Whether only a failover request lets this node win in synchronous mode. Requires a verdict of {@link #evaluate}. */
+    public static boolean mayLackCommits(Situation s) {
+        return s.settings().sync().isOn()
+                && (Eligibility.checkCommits(me(s), s.cluster(), s.settings()).isPresent()
+                        || Votes.checkQuorum(s).isPresent());
+    }
+
+    /** Names the standby that has the most of the acknowledged commits that the candidate of a failover may lack. */
+    private static Optional<Verdict> betterCandidate(Situation s, Candidate me) {
+        if (s.isForcedCandidate() || !mayLackCommits(s)) {
+            return Optional.empty();
+        }
+        return standbyWithMoreCommits(s, me)
+                .map(better -> new Verdict.Lost(
+                        "%s has acknowledged commits that %s lacks".formatted(better, me.name()), Optional.of(better)));
+    }
+
+    /** Returns the standby that a failover to the candidate must promote instead, according to the members' answers. */
+    private static Optional<NodeName> standbyWithMoreCommits(Situation s, Candidate candidate) {
+        boolean belowFloor =
+                Eligibility.checkFloor(candidate, s.cluster(), s.settings()).isPresent();
+        return s.node().peers().answers().stream()
+                .filter(answer -> Race.others(s).contains(answer.name()) && !answer.writable())
+                .map(Candidate::of)
+                .filter(other -> Eligibility.checkPromotable(other).isEmpty()
+                        && other.walEnd()
+                                .orElseThrow()
+                                .isAheadOf(
+                                        candidate.reach().or(candidate::walEnd).orElseThrow()))
+                .filter(other ->
+                        Eligibility.checkFloor(other, s.cluster(), s.settings()).isEmpty()
+                                && (s.syncAdmits(other.name()) || belowFloor))
+                .reduce((one, other) ->
+                        other.walEnd().orElseThrow().isAheadOf(one.walEnd().orElseThrow()) ? other : one)
+                .map(Candidate::name);
+    }
+
+    /**
+     * Checks this leader before its stopped primary starts again. The leader key excludes another primary, but the disk
+     * may have returned to an earlier state. After a start of the agent the members are asked once.
+     */
+    public static Verdict beforeRestart(Situation s) {
+        Optional<WalEnd> end = s.postgres().wal().disk().end();
+        if (end.isEmpty()) {
+            return new Verdict.Won();
+        }
+        boolean asked = s.memory().race().elected()
+                || Race.others(s).isEmpty()
+                || s.node().peers().queriedNanos().isPresent()
+                        && !s.node().peers().pending();
+        return firstVerdict(
+                () -> belowPublished(s, end.get())
+                        .or(() -> memberAhead(s, end.get()))
+                        .map(Verdict.Lost::new),
+                () -> asked
+                        ? Optional.empty()
+                        : Race.requireResponses(s, s.memory().startedNanos(), ANSWERS_SOON));
+    }
+
+    /** Returns the reason if this running primary has lost WAL that it had published. */
+    public static Optional<String> checkRunningPrimary(Situation s) {
+        return s.walEnd().filter(end -> s.postgres().isPrimary()).flatMap(end -> belowPublished(s, end)
+                .or(() -> published(s, end).filter(end.position()::isBefore).flatMap(any -> memberAhead(s, end))));
+    }
+
+    private static Optional<Lsn> published(Situation s, WalEnd end) {
+        return s.cluster()
+                .floors()
+                .flatMap(Floors::last)
+                .filter(floor -> floor.timeline().equals(end.timeline()))
+                .map(Floor::written);
+    }
+
+    /** In asynchronous mode, a primary may be as far behind its own published position as a standby. */
+    private static Optional<String> belowPublished(Situation s, WalEnd end) {
+        Candidate me = Candidate.of(s.node(), Optional.of(end.timeline()), Optional.of(end.position()));
+        return s.cluster()
+                .floor(s.settings())
+                .filter(floor -> me.lacks(floor, s.cluster()))
+                .or(() -> published(s, end)
+                        .filter(written -> !s.settings().sync().isOn()
+                                && end.position().behind(written) > s.settings().maximumLagOnFailover())
+                        .map(written -> new WalEnd(end.timeline(), written)))
+                .map(known -> "this node's WAL ends at %s, but the cluster was at %s".formatted(end, known));
+    }
+
+    private static Optional<String> memberAhead(Situation s, WalEnd end) {
+        return Stream.concat(
+                        s.cluster().members().stream().map(Candidate::of),
+                        s.node().peers().answers().stream().map(Candidate::of))
+                .filter(member -> Race.others(s).contains(member.name())
+                        && member.timeline().equals(Optional.of(end.timeline()))
+                        && member.position().filter(end.position()::isBefore).isPresent())
+                .findFirst()
+                .map(member -> "this node's WAL ends at %s, but %s has received it up to %s"
+                        .formatted(end, member.name(), member.position().orElseThrow()));
+    }
+
+    /** Returns {@link Verdict.Lost} if another member would pass the check after this leader has stepped down. */
+    public static Verdict forSuccessor(Situation s) {
+        long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
+        // This node's vote counts if it can start again as a standby, as a hanging primary does after it is killed.
+        // A standby abstains while it rejects the agent.
+        boolean mayVote = s.hasData()
+                && (s.postgres().standbySignal() && !s.postgres().rejectsAgent()
+                        || s.postgres().runsAsPrimary());
+        return firstVerdict(
+                () -> s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
+                        .filter(answer -> Race.others(s).contains(answer.name()) && wouldPass(s, answer, mayVote))
+                        .filter(answer -> !lagsAfterRelease(s, Candidate.of(answer)))
+                        .findFirst()
+                        .map(answer -> new Verdict.Lost(answer.name() + " can become the leader")),
+                () -> Race.requireResponses(s, since, Duration.ofMillis(200)));
+    }
+
+    /** Predicts the verdict of another member. {@code leaderVotes}: this node will vote for it. */
+    public static boolean wouldPass(Situation s, PeerAnswer member, boolean leaderVotes) {
+        return !member.writable()
+                && Eligibility.objection(Candidate.of(member), s.cluster(), s.settings())
+                        .isEmpty()
+                && Votes.wouldElect(s, member, leaderVotes);
+    }
+
+    /**
+     * A leader publishes its shutdown checkpoint when it releases the key, and that position may be far beyond the one
+     * in the DCS. A standby cluster is exempt, because its members then catch up from the source.
+     */
+    public static boolean lagsAfterRelease(Situation s, Candidate candidate) {
+        return !s.inStandbyCluster()
+                && s.postgres()
+                        .shutdownCheckpoint()
+                        .flatMap(end -> candidate.position().map(own -> own.behind(end)))
+                        .flatMap(lag -> Eligibility.checkLag(candidate, lag, s.cluster(), s.settings()))
+                        .isPresent();
+    }
+
+    /** Returns the floors that this node publishes with its promotion. They include the loss that an operator has accepted. */
+    public static Floors floorsFor(Situation s, Timeline next) {
+        Candidate me = me(s);
+        if (s.cluster().wasLedWithoutFloors()) {
+            return Floors.NONE.accepting(
+                    s.isFailoverCandidate() ? next : me.timeline().orElse(next));
+        }
+        Floors floors = s.cluster()
+                .floors()
+                .orElse(new Floors(List.of(), s.cluster().evidence().floors().acceptedBefore()));
+        boolean loses = floors.last().isEmpty()
+                || floors.synchronous().stream().anyMatch(floor -> me.lacks(floor, s.cluster()))
+                || floors.last()
+                        .filter(floor -> !floor.position().isZero() && me.lacks(floor.end(), s.cluster()))
+                        .isPresent();
+        // An operator also accepts a loss by turning synchronous mode off, or by raising maximum_lag_on_failover.
+        boolean allowed = !s.settings().sync().isOn()
+                && floors.last()
+                        .filter(floor -> me.timeline().equals(Optional.of(floor.timeline())))
+                        .filter(floor -> me.position().orElse(Lsn.ZERO).behind(floor.written())
+                                <= s.settings().maximumLagOnFailover())
+                        .isPresent();
+        return s.isForcedCandidate() || loses && (s.isFailoverCandidate() || allowed) ? floors.accepting(next) : floors;
+    }
+
+    @SafeVarargs
+    private static Verdict firstVerdict(Supplier<Optional<Verdict>>... checks) {
+        for (Supplier<Optional<Verdict>> check : checks) {
+            Optional<Verdict> answer = check.get();
+            if (answer.isPresent()) {
+                return answer.get();
+            }
+        }
+        return new Verdict.Won();
+    }
+
+    private static Optional<Verdict> lost(Optional<Objection> objection) {
+        return objection.map(found -> new Verdict.Lost(found.ownMessage()));
+    }
+}
