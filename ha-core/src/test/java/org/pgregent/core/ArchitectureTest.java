@@ -159,6 +159,17 @@ class ArchitectureTest {
                 .should(ArchConditions.accessTargetWhere(accessesTheDcs())));
     }
 
+    /** That class refuses while PostgreSQL may become writable. */
+    @Test
+    void onlySituationReleasesTheLeaderKey() {
+        check(noClasses()
+                .that(describe(
+                        "are not Situation", type -> !type.getSimpleName().equals("Situation")))
+                .should(ArchConditions.callConstructorWhere(describe(
+                        "the leader key is released",
+                        call -> call.getTargetOwner().getName().contains("Action$Release")))));
+    }
+
     @Test
     void onlyTheClusterPackageUsesJackson() {
         check(noClasses()

@@ -194,7 +194,7 @@ public final class PgFixture implements AutoCloseable {
                 c.customConf());
     }
 
-    Path dataDir() {
+    public Path dataDir() {
         return config.dataDir();
     }
 
@@ -215,7 +215,7 @@ public final class PgFixture implements AutoCloseable {
         postgres.syncSlots(new SlotPlan(List.of(standby.config.name().slotName()), List.of(), new TreeMap<>()), LONG);
     }
 
-    PgFixture primary() throws Exception {
+    public PgFixture primary() throws Exception {
         postgres.initialize(PostgresSettings.NONE, LONG);
         postgres.startPrimary(PostgresSettings.NONE, LONG);
         return this;

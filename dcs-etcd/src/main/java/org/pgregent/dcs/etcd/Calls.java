@@ -100,6 +100,7 @@ final class Calls {
                             1, Math.min(MAX_SHARES, endpoints.all(deadline).size() - tried.size()));
                     identify(connection, deadline.leftNanos() / untriedServers);
                     T answer = attempt.run(connection.client(), request, deadline.leftNanos() / untriedServers);
+                    identity.answered(System.nanoTime());
                     connector.recordResponse(connection);
                     verifiedServers.add(connection.server());
                     return answer;
@@ -134,7 +135,7 @@ final class Calls {
                 // The request itself shows whether this user may do anything.
                 id = 0;
             }
-            if (!identity.admits(connection.server(), id, servers)) {
+            if (!identity.admits(connection.server(), id, servers, System.nanoTime())) {
                 throw new AttemptFailedException(
                         Status.UNAVAILABLE.withDescription("it belongs to another etcd cluster; correct etcd3.hosts"),
                         new IllegalStateException("cluster ID " + Long.toHexString(id)),

@@ -1,5 +1,6 @@
 package org.pgregent.dcs.etcd;
 
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import org.slf4j.Logger;
@@ -10,20 +11,30 @@ final class ClusterIdentity {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterIdentity.class);
 
+    /** A shorter silence may be a network partition, in which the other members keep using the cluster. */
+    private static final Duration GONE_AFTER = Duration.ofMinutes(2);
+
     private final Map<Endpoint, Long> reported = new HashMap<>();
     private long current;
+    private long answeredNanos;
+
+    /** Records a response of the cluster that is in use. */
+    synchronized void answered(long nanos) {
+        answeredNanos = nanos;
+    }
 
     /**
      * Whether a server with this cluster ID may be used. Zero stands for an unknown ID. The cluster counts as rebuilt if a
-     * server that belonged to it has a new ID, or if most servers have that ID.
+     * server that belonged to it has a new ID, if most servers have that ID, or if it has been silent for two minutes.
      */
-    synchronized boolean admits(Endpoint server, long id, int servers) {
+    synchronized boolean admits(Endpoint server, long id, int servers, long nanos) {
         if (id == 0) {
             return true;
         }
         Long before = reported.put(server, id);
         if (current != 0 && id != current) {
-            boolean rebuilt = before != null && before == current
+            boolean rebuilt = nanos - answeredNanos > GONE_AFTER.toNanos()
+                    || before != null && before == current
                     || 2 * reported.values().stream().filter(each -> each == id).count() > servers;
             if (!rebuilt) {
                 if (before == null || before != id) {
@@ -41,6 +52,7 @@ final class ClusterIdentity {
                     Long.toHexString(id));
         }
         current = id;
+        answeredNanos = nanos;
         return true;
     }
 }

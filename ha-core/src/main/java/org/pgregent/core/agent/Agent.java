@@ -26,6 +26,7 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StandbyCluster;
+import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Postgres;
@@ -467,8 +468,9 @@ public final class Agent implements AutoCloseable {
                 budget.nextTimeout());
     }
 
-    private static Map<String, Object> ownFields(Memory memory) {
+    private Map<String, Object> ownFields(Memory memory) {
         Map<String, Object> fields = new TreeMap<>();
+        evidence.lostFloors().ifPresent(floors -> fields.put(StatusView.FLOORS, floors.fields()));
         if (!memory.slots().ready().isEmpty()) {
             fields.put(MemberView.READY_SLOTS, memory.slots().ready());
         }

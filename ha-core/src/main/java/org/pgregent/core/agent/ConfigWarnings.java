@@ -57,7 +57,7 @@ final class ConfigWarnings {
                 .map(connections ->
                         ("max_connections is %d, but with ttl %d s a busy primary with more than %d connections"
                                         + " may still commit after its lease has expired. Lower max_connections, or raise ttl;"
-                                        + " see docs/safety.md.")
+                                        + " see docs/fencing.md.")
                                 .formatted(connections, settings.ttl().toSeconds(), limit));
     }
 

@@ -8,6 +8,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.Postgres;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -20,7 +21,7 @@ final class EvidenceKeeper {
     private final Postgres postgres;
     private final String basePath;
     private Evidence evidence;
-    private Optional<Floors> published = Optional.empty();
+    private Optional<WalEnd> published = Optional.empty();
     private boolean outdated;
 
     /** The evidence of another scope or namespace is not used. */
@@ -37,22 +38,28 @@ final class EvidenceKeeper {
     /** Learns from the keys that were read, and returns them as the HA rules must see them. */
     ClusterView correct(ClusterView dcs, NodeView node) {
         Evidence next = evidence.updated(dcs, published, node);
-        published = dcs.floors();
+        published = dcs.primaryEnd();
         if (!next.equals(evidence)) {
             Map<String, Object> fields = new TreeMap<>(next.fields());
             fields.put("path", basePath);
             postgres.saveEvidence(Json.spaced(fields));
             evidence = next;
         }
-        ClusterView corrected = dcs.correctedBy(evidence, node);
-        if (corrected.outdated() && !outdated) {
+        Evidence valid = evidence.validFor(dcs);
+        boolean behind = dcs.isBehind(valid.floors());
+        if (behind && !outdated) {
             LOG.warn(
                     "The DCS has returned to an earlier state: it has the primary at {}, but this node has seen it at {}."
                             + " Its /leader and /sync keys are not trusted until a primary has written them again",
-                    published.flatMap(Floors::last).orElseThrow().primaryEnd(),
+                    published.orElseThrow(),
                     evidence.floors().last().orElseThrow().primaryEnd());
         }
-        outdated = corrected.outdated();
-        return corrected;
+        outdated = behind;
+        return dcs.correctedBy(valid, node);
+    }
+
+    /** Returns the floors that this node has saved and the DCS has lost. */
+    Optional<Floors> lostFloors() {
+        return Optional.of(evidence.floors()).filter(any -> outdated);
     }
 }

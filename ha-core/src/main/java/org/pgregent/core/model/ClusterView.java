@@ -87,7 +87,13 @@ public record ClusterView(
      * key, and its /sync key counts only for a primary, which corrects it, or after this node has written it.
      */
     public ClusterView correctedBy(Evidence saved, NodeView node) {
-        boolean lower = floors().filter(saved.floors()::isAheadOf).isPresent();
+        // A node that was restored together with the DCS has no evidence, so the others publish theirs.
+        Floors known = members.stream()
+                .filter(member ->
+                        !member.name().equals(node.name()) && !node.postgres().isPrimary())
+                .map(MemberView::savedFloors)
+                .reduce(saved.floors(), Floors::plus);
+        boolean lower = isBehind(known);
         boolean trusted = !lower
                 || node.postgres().isPrimary()
                 || isLeader(node.name()) && activeSync().equals(Optional.of(SyncView.alone(node.name())));
@@ -101,12 +107,7 @@ public record ClusterView(
                 members,
                 lower
                         ? status.map(key -> new Versioned<>(
-                                key.value()
-                                        .with(
-                                                saved.floors(),
-                                                systemId(),
-                                                saved.floors().last().map(Floor::written)),
-                                key.version()))
+                                key.value().with(known, systemId(), known.last().map(Floor::written)), key.version()))
                         : status,
                 failover,
                 trusted ? sync : sync.map(key -> new Versioned<>(SyncView.of(Map.of()), key.version())),
@@ -115,6 +116,20 @@ public record ClusterView(
                 drain,
                 saved,
                 lower);
+    }
+
+    /** Whether the /status key shows an earlier position of the primary than these floors do. */
+    public boolean isBehind(Floors known) {
+        return known.last()
+                .flatMap(last -> primaryEnd().filter(last.primaryEnd()::isAheadOf))
+                .isPresent();
+    }
+
+    /** Returns the last position that a primary has published. Patroni has its timeline only in the /history key. */
+    public Optional<WalEnd> primaryEnd() {
+        return wasLedWithoutFloors() && !lastLeaderWasStandby() && !isStandbyCluster()
+                ? optime().map(lsn -> new WalEnd(timelineOfHistory().orElse(new Timeline(1)), lsn))
+                : floors().flatMap(Floors::last).map(Floor::primaryEnd);
     }
 
     /** Returns the floors, unless the /status key is missing or its last writer does not maintain them. */

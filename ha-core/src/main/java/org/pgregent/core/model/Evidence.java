@@ -35,32 +35,36 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
                 : new Evidence(dcs.systemId(), Floors.NONE, new TreeMap<>(), removed);
     }
 
-    /** Adds what an HA cycle has read. {@code last} is what the DCS had published in the cycle before. */
-    public Evidence updated(ClusterView dcs, Optional<Floors> last, NodeView node) {
+    /** Adds what an HA cycle has read. {@code last} is the position that the DCS had in the cycle before. */
+    public Evidence updated(ClusterView dcs, Optional<WalEnd> last, NodeView node) {
+        PostgresView pg = node.postgres();
+        boolean empty = pg.dataDir() == DataDir.EMPTY || pg.dataDir() == DataDir.UNFINISHED;
+        // A DCS with another cluster may be the wrong one. The evidence stays as long as the data that it is about.
+        if (!empty
+                && system.isPresent()
+                && dcs.systemId().isPresent()
+                && !dcs.systemId().equals(system)
+                && !dcs.systemId().equals(pg.systemId())) {
+            return this;
+        }
         Evidence valid = validFor(dcs);
+        Floors own = empty ? Floors.NONE : valid.floors;
         return !dcs.reachable() || dcs.systemId().isEmpty()
-                ? valid
-                : new Evidence(
-                        valid.system,
-                        valid.floors(dcs, last, node.postgres()),
-                        valid.members(dcs, node),
-                        valid.removedAt);
+                ? new Evidence(valid.system, own, valid.members, valid.removedAt)
+                : new Evidence(valid.system, floors(own, dcs, last, pg), valid.members(dcs, node), valid.removedAt);
     }
 
-    private Floors floors(ClusterView dcs, Optional<Floors> last, PostgresView pg) {
-        if (dcs.wasLedWithoutFloors()) {
-            return Floors.NONE;
-        }
+    private static Floors floors(Floors own, ClusterView dcs, Optional<WalEnd> last, PostgresView pg) {
         Floors published = dcs.floors().orElse(Floors.NONE);
         // A leader that knows of higher floors publishes them. So if this node streams from one that keeps writing
         // lower ones, the higher ones belong to a history that this node does not have.
         boolean followsLower = pg.isStreaming()
-                && floors.isAheadOf(published)
-                && last.filter(published::isAheadOf).isPresent();
-        if (followsLower || pg.dataDir() == DataDir.EMPTY || pg.dataDir() == DataDir.UNFINISHED) {
+                && last.flatMap(before -> dcs.primaryEnd().filter(end -> end.isAheadOf(before)))
+                        .isPresent();
+        if (dcs.isBehind(own) ? followsLower : dcs.wasLedWithoutFloors()) {
             return published;
         }
-        Floors all = floors.plus(published);
+        Floors all = own.plus(published);
         return pg.control()
                 .map(control -> all.trimmed(control.latestTimeline()))
                 .orElse(all);
@@ -80,11 +84,12 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
         return known;
     }
 
-    /** A node that is a primary while this one streams from its own leader has been made a cluster of its own. */
+    /** A node that is a primary while this cluster has its own has been made a cluster of its own. */
     private static boolean hasLeft(NodeName name, ClusterView dcs, NodeView node) {
         PeerAnswers peers = node.peers();
-        return node.postgres().isStreaming()
-                && node.postgres().upstream().filter(dcs::isMember).isPresent()
+        boolean streams = node.postgres().isStreaming()
+                && node.postgres().upstream().filter(dcs::isMember).isPresent();
+        return (streams || node.postgres().isPrimary() && dcs.isLeader(node.name()))
                 && dcs.leaderMember().filter(MemberView::reportsPrimary).isPresent()
                 && peers.queriedNanos()
                         .filter(at -> dcs.readNanos() - at < peers.maxAge().toNanos())

@@ -77,12 +77,6 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
                 .toList();
     }
 
-    /** Whether both name a primary's position, and this one's is later. */
-    public boolean isAheadOf(Floors other) {
-        return last().flatMap(own -> other.last().filter(its -> own.primaryEnd().isAheadOf(its.primaryEnd())))
-                .isPresent();
-    }
-
     public Floors plus(Floors other) {
         return new Floors(
                 Stream.concat(floors.stream(), other.floors.stream()).toList(),

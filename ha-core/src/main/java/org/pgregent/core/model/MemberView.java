@@ -172,4 +172,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     private Optional<Long> number(String key) {
         return fields.get(key) instanceof Number n ? Optional.of(n.longValue()) : Optional.empty();
     }
+
+    /** Returns the floors that this member has saved. It publishes them only while those in the DCS are lower. */
+    Floors savedFloors() {
+        return fields.get(StatusView.FLOORS) instanceof Map<?, ?> floors ? Floors.of(floors) : Floors.NONE;
+    }
 }

@@ -3,7 +3,7 @@ package org.pgregent.core.model;
 import java.time.Duration;
 
 /**
- * The safety margins that ensure that a primary stops before its lease expires; {@code docs/safety.md} derives them.
+ * The safety margins that ensure that a primary stops before its lease expires; {@code docs/fencing.md} derives them.
  *
  * <p>Let t0 be the time just before the last renewal was sent. The deadline D = t0 + T is the earliest time at which
  * another node can hold the leader key. The agent stops PostgreSQL at D - B, the guard kills it at D - G, and by D none
@@ -15,7 +15,7 @@ import java.time.Duration;
  */
 public record SafeTimes(Duration safeTtl, Duration stopMargin, Duration killMargin) {
 
-    /** This is enough time to stop or kill PostgreSQL on a loaded machine (measurements in docs/safety.md). */
+    /** This is enough time to stop or kill PostgreSQL on a loaded machine (see docs/fencing.md). */
     private static final Duration STOP_MARGIN_MAX = Duration.ofSeconds(5);
 
     public SafeTimes {

@@ -14,6 +14,9 @@ public record StandbyCluster(Map<String, Object> section) {
 
     public static final String KEY = "standby_cluster";
 
+    /** A pgregent-specific key for the timeline whose commits an operator has agreed to lose in the demotion. */
+    public static final String DISCARD_TIMELINE = "regent_discard_timeline";
+
     /** Returns the section if it names a source of WAL. Otherwise the cluster is not a standby cluster. */
     public static Optional<StandbyCluster> of(DynamicConfig config) {
         return Optional.of(new StandbyCluster(config.section(KEY)))
@@ -28,6 +31,10 @@ public record StandbyCluster(Map<String, Object> section) {
         return archiveOnly || !Upstream.isValid(host(), port())
                 ? Optional.empty()
                 : Optional.of(new Upstream(name, host(), port(), "postgres"));
+    }
+
+    public boolean discards(Timeline timeline) {
+        return text(DISCARD_TIMELINE).equals(Optional.of(timeline.toString()));
     }
 
     public boolean isSource(Upstream upstream) {

@@ -140,16 +140,33 @@ public final class PromotionCheck {
             return new Verdict.Won();
         }
         boolean asked = s.memory().race().elected()
-                || Race.others(s).isEmpty()
                 || s.node().peers().queriedNanos().isPresent()
                         && !s.node().peers().pending();
         return firstVerdict(
                 () -> belowPublished(s, end.get())
                         .or(() -> memberAhead(s, end.get()))
+                        .or(() -> laterPrimary(s, end.get()))
                         .map(Verdict.Lost::new),
                 () -> asked
                         ? Optional.empty()
                         : Race.requireResponses(s, s.memory().startedNanos(), ANSWERS_SOON));
+    }
+
+    /** The leader key is no proof if the DCS has returned to a time when this node was the leader. */
+    private static Optional<String> laterPrimary(Situation s, WalEnd end) {
+        Optional<Timeline> known =
+                s.cluster().timeline().filter(any -> s.cluster().outdated());
+        if (known.filter(end.timeline()::isBefore).isPresent()) {
+            return Optional.of(
+                    "this node's WAL ends at %s, but the cluster was on timeline %s".formatted(end, known.get()));
+        }
+        return s.node().peers().answers().stream()
+                .filter(answer -> s.node().peers().areFresh(s.memory().startedNanos(), s.now()))
+                .filter(answer -> answer.writable()
+                        || answer.timeline().filter(end.timeline()::isBefore).isPresent())
+                .findFirst()
+                .map(answer -> "this node's WAL ends at %s, but %s is a primary or on a later timeline"
+                        .formatted(end, answer.name()));
     }
 
     /** Returns the reason if this running primary has lost WAL that it had published. */
@@ -171,6 +188,8 @@ public final class PromotionCheck {
         Candidate me = Candidate.of(s.node(), Optional.of(end.timeline()), Optional.of(end.position()));
         return s.cluster()
                 .floor(s.settings())
+                // Whether this timeline has the commits of earlier ones was decided when its first floor was published.
+                .filter(floor -> published(s, end).isEmpty() || floor.timeline().equals(end.timeline()))
                 .filter(floor -> me.lacks(floor, s.cluster()))
                 .or(() -> published(s, end)
                         .filter(written -> !s.settings().sync().isOn()
@@ -246,6 +265,7 @@ public final class PromotionCheck {
                         .isPresent();
         // An operator also accepts a loss by turning synchronous mode off, or by raising maximum_lag_on_failover.
         boolean allowed = !s.settings().sync().isOn()
+                && !s.cluster().outdated()
                 && floors.last()
                         .filter(floor -> me.timeline().equals(Optional.of(floor.timeline())))
                         .filter(floor -> me.position().orElse(Lsn.ZERO).behind(floor.written())

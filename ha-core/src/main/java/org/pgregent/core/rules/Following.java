@@ -152,7 +152,10 @@ final class Following {
             // A standby leader that cannot be repaired keeps serving its old data.
             return s.canRepairDivergence() || !s.followsSource() ? stopForRewind(s) : Optional.empty();
         }
-        if (s.paused() || isOnLeadersTimeline(s, s.postgres().wal().timeline())) {
+        // A leader that was restored together with the DCS may be behind this standby on the same timeline.
+        if (s.paused()
+                || isOnLeadersTimeline(s, s.postgres().wal().timeline())
+                        && !s.cluster().outdated()) {
             return Optional.empty();
         }
         return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
@@ -160,7 +163,10 @@ final class Following {
 
     static Optional<Decision> queryAbsentMembers(Situation s) {
         List<NodeName> due = FormerPrimary.toQueryInAdvance(s);
-        return due.isEmpty() || !s.postgres().isReplica() || s.node().peers().pending()
+        return due.isEmpty()
+                        || !(s.postgres().isReplica()
+                                || s.iLead() && s.postgres().isPrimary())
+                        || s.node().peers().pending()
                 ? Optional.empty()
                 : s.then(new Action.ProbeMembers(due), Housekeeping.describe(s));
     }

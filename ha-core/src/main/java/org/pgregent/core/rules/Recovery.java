@@ -160,7 +160,9 @@ final class Recovery {
                 .filter(v -> v.divergence() == Divergence.DIVERGED)
                 .isPresent();
         return comparable
-                && (foundBefore || s.memory().failure(TaskKind.START_REPLICA).isPresent());
+                && (foundBefore
+                        || s.cluster().outdated()
+                        || s.memory().failure(TaskKind.START_REPLICA).isPresent());
     }
 
     /** Waits for pg_control, which shows whether this node was a primary and may have WAL that others lack. */
@@ -226,7 +228,11 @@ final class Recovery {
                 ? new KeptCommits(List.of(), Optional.of(s.settings().ttl().multipliedBy(2)))
                 : new KeptCommits(s.cluster().evidence().floors().upTo(control.latestTimeline()), Optional.empty());
         Optional<Boolean> found = Following.lastComparison(s).flatMap(RecoveryMemory.DivergenceResult::hasCommits);
-        if (kept.isEmpty() || found.equals(Optional.of(false))) {
+        boolean accepted = s.settings()
+                .standbyCluster()
+                .filter(section -> section.discards(control.latestTimeline()))
+                .isPresent();
+        if (kept.isEmpty() || accepted || found.equals(Optional.of(false))) {
             return Optional.empty();
         }
         if (found.isEmpty()) {

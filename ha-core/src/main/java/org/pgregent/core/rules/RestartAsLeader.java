@@ -258,6 +258,7 @@ final class RestartAsLeader {
     /** Stops a primary that was started from, or has returned to, an earlier state of its disk. */
     static Optional<Decision> stopRestoredPrimary(Situation s) {
         return PromotionCheck.checkRunningPrimary(s)
+                .filter(why -> s.cluster().systemId().isPresent())
                 .filter(why -> !s.node().isRunning(TaskKind.STOP) && !s.systemIdMismatch() && !s.inStandbyCluster())
                 .flatMap(why -> s.start(new Action.StopPostgres(true), "demoting self: " + why + RESTORED));
     }

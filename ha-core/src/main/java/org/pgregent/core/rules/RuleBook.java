@@ -224,12 +224,11 @@ public final class RuleBook {
                             Following::wrongUpstream),
                     rule(
                             "a standby that does not stream compares its timeline with the leader's",
-                            Following::notStreaming),
-                    rule("a standby finds out which of the absent members are silent", Following::queryAbsentMembers)),
+                            Following::notStreaming)),
             ruleGroup(
                     "Housekeeping",
                     always -> true,
-                    // These five rules precede syncSlots, which on a busy standby would win every HA cycle.
+                    // These rules precede syncSlots, which on a busy standby would win every HA cycle.
                     rule("a scheduled restart is due", Restarts::planned),
                     rule("ttl was changed: the leader gets a new lease", LeaderKey::ttlChanged)
                             .notInPause(),
@@ -241,6 +240,9 @@ public final class RuleBook {
                                     "a standby copies missing logical slots from the primary, and restarts to load them",
                                     Housekeeping::copySlots)
                             .notInPause(),
+                    rule(
+                            "the absent members are queried, to find those that are silent or have left",
+                            Following::queryAbsentMembers),
                     rule("replication slots are created, advanced and dropped", Housekeeping::syncSlots),
                     rule("wait until a scheduled switchover is due", Handover::awaitScheduled),
                     rule("strict mode: the primary reports which standby it is waiting for", SyncLeader::withoutStandby)

@@ -35,6 +35,7 @@ import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Tags;
@@ -51,6 +52,7 @@ import org.pgregent.core.model.WalEnd;
  * <pre>
  * cluster leader=n2 init=ID optime=100 history=1/n2
  *     floor=90/2                 the published floor and its timeline (memory floor=90/2 optime=100: the saved one)
+ *     next-floor                 the next timeline has a floor too, which is still zero
  *     accept-loss                the failover request accepts the loss of commits
  *     unreachable                the DCS is unreachable
  *     leader=NAME/other          the leader key is not attached to this node's lease
@@ -62,6 +64,7 @@ import org.pgregent.core.model.WalEnd;
  *     standby-led=3              a standby leader wrote the /status key when /history ended with timeline 3
  * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
  *     pgregent                   runs pgregent
+ *     saved-floor=90             has saved a floor that the DCS has lost
  *     poolers=serving|drained    has poolers
  *     outside                    follows a primary that is not a member in this DCS
  *     not-streaming              does not stream from this node
@@ -195,6 +198,8 @@ final class Scenario {
             } else if (name.equals("create_replica_methods")) {
                 postgresql.put(name, List.of(value));
                 postgresql.put(value, Map.of("no_leader", true));
+            } else if (name.equals("standby_cluster") && value.equals("discard")) {
+                config.put(name, Map.of("host", "far", StandbyCluster.DISCARD_TIMELINE, 2));
             } else if (name.equals("standby_cluster")) {
                 config.put(name, value.equals("archive") ? Map.of("restore_command", "fetch") : Map.of("host", "far"));
             } else if (name.equals("slots")) {
@@ -246,6 +251,11 @@ final class Scenario {
         w.get("poolers")
                 .ifPresent(state -> fields.put(
                         MemberView.POOLERS, state.equals("drained") ? MemberView.DRAINED_FOR + "v-drain" : state));
+        w.number("saved-floor")
+                .map(Lsn::new)
+                .ifPresent(lsn -> fields.put(
+                        StatusView.FLOORS,
+                        new Floors(List.of(new Floor(new Timeline(1), lsn, lsn, true)), 0).fields()));
         if (w.has("pgregent")) {
             fields.put("regent_version", "1");
         }
@@ -341,7 +351,8 @@ final class Scenario {
                         + node.number("tl").orElse(1L))
                 .split("/");
         Timeline timeline = new Timeline(parts.length > 1 ? Long.parseLong(parts[1]) : 1);
-        return new Floors(List.of(new Floor(timeline, new Lsn(Long.parseLong(parts[0])), written, synchronous)), 0);
+        Floor floor = new Floor(timeline, new Lsn(Long.parseLong(parts[0])), written, synchronous);
+return new Floors(line.has("next-floor") ? List.of(floor, new Floor(new Timeline(timeline.number() + 1), Lsn.ZERO, written, true)) : List.of(floor), 0);
     }
 
     private Evidence evidence() {

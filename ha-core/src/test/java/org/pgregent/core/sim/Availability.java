@@ -3,7 +3,7 @@ package org.pgregent.core.sim;
 import org.pgregent.core.decide.Action;
 
 /**
- * Checks two availability rules from {@code docs/safety.md}: unless fencing or an operator requires it, a leader does
+ * Checks two availability rules from {@code docs/failures.md}: unless fencing or an operator requires it, a leader does
  * not stop a PostgreSQL that serves clients, and it releases the leader key only if another node can lead.
  */
 final class Availability {

@@ -196,7 +196,7 @@ final class FailoverRequests {
      * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
      * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
      * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. It
-     * chooses the one with the most WAL: the former primary, as docs/safety.md advises. An expired request that is still
+     * chooses the one with the most WAL: the former primary, as docs/failures.md advises. An expired request that is still
      * in the /failover key is overwritten.
      */
     void failOverIfVotersCannotOpen() {

@@ -12,7 +12,7 @@ final class Liveness {
 
     /**
      * The reasons for which a running node may refuse to become leader until an operator intervenes.
-     * {@code docs/safety.md} lists the same reasons.
+     * {@code docs/failures.md} lists the same reasons.
      */
     static final List<String> REASONS = List.of(
             "is behind last known cluster timeline",

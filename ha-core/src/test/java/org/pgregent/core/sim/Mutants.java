@@ -32,8 +32,7 @@ final class Mutants {
     private Mutants() {}
 
     /**
-     * Returns all deliberate bugs (mutants) that the simulator must detect, grouped by topic as in
-     * {@code docs/safety.md}.
+     * Returns all deliberate bugs (mutants) that the simulator must detect, grouped by topic.
      */
     static List<Mutant> all() {
         List<Mutant> all = new ArrayList<>(guard());

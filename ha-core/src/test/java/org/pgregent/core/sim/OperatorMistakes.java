@@ -68,7 +68,7 @@ final class OperatorMistakes {
     void wipeDcs() {
         // Wipe the DCS only if some node has the cluster's data and no node has another cluster's data. Otherwise the
         // other cluster's system identifier could be written to the /initialize key while the real members are down,
-        // and they would refuse to join (docs/safety.md).
+        // and they would refuse to join (docs/failures.md).
         boolean dataIsThere =
                 cluster.nodes().stream().map(SimNode::postgres).anyMatch(pg -> pg.dataDir == DataDir.PRESENT);
         dataIsThere &= cluster.nodes().stream()

@@ -294,7 +294,7 @@ record Setup(
     }
 
     /**
-     * Returns the longest DCS round-trip time for which {@code docs/safety.md} guarantees that elections succeed. A
+     * Returns the longest DCS round-trip time for which {@code docs/failures.md} guarantees that elections succeed. A
      * lease renewal takes two round trips.
      */
     Duration maxDcsRoundTrip() {

@@ -78,11 +78,11 @@ class SimulationTest {
 
     /**
      * The simulator tolerates a cluster without a primary only for the reasons in {@code Liveness.REASONS}, so
-     * {@code docs/safety.md} must list each of them.
+     * {@code docs/failures.md} must list each of them.
      */
     @Test
     void theReasonsForHavingNoPrimaryAreDocumented() throws IOException {
-        assertThat(Files.readString(Path.of("../docs/safety.md"))).contains(Liveness.REASONS);
+        assertThat(Files.readString(Path.of("../docs/failures.md"))).contains(Liveness.REASONS);
     }
 
     @Test

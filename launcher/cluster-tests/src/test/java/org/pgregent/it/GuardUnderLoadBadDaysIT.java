@@ -32,7 +32,7 @@ import org.pgregent.pg.process.BootClock;
 /**
  * Freezes the agent of a primary with many backends and saturated CPUs. The guard (a separate process) must then kill
  * PostgreSQL quickly enough that no commit succeeds after the lease expires. The test checks this time limit strictly,
- * so it must run on an otherwise idle machine. It prints the measurements quoted in docs/safety.md.
+ * so it must run on an otherwise idle machine. It prints the measurements quoted in docs/fencing.md.
  */
 @Tag("release")
 @Tag("heavy")
@@ -71,7 +71,7 @@ class GuardUnderLoadBadDaysIT {
     }
 
     private void measure(int backends, boolean fastShutdown) throws Exception {
-        // With 3,000 backends, ttl 5 is too short, and docs/safety.md requires at least 14.
+        // With 3,000 backends, ttl 5 is too short, and docs/fencing.md requires at least 14.
         int ttl = Integer.getInteger("pgregent.guard.ttl", backends > 1000 ? 14 : 5);
         try (ClusterHarness harness = start(ttl, backends, fastShutdown)) {
             DemoNode node = harness.leader();

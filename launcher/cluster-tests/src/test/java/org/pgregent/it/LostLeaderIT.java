@@ -10,7 +10,9 @@ import static org.pgregent.it.Restores.shell;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Map;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Set;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -19,6 +21,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
 import org.pgregent.dcs.etcd.EtcdServer;
+import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** The primary is lost or leaves, and the usual election cannot, or must not, replace it. */
@@ -144,6 +147,36 @@ class LostLeaderIT {
         }
     }
 
+    /** A vote takes longer than the first timeout of 1 s, as a TLS handshake does on a busy machine. */
+    @Test
+    void aStandbyIsElectedAlthoughItsVoterAnswersSlowly() throws Exception {
+        List<TcpProxy> proxies = new ArrayList<>();
+        try (EtcdServer etcd = EtcdServer.start();
+                ClusterHarness harness = SyncSteps.inMode(
+                                ClusterHarness.create("slow-voter", 3, ClusterHarness.SHORT_TTL), "quorum")
+                        .withDcs("etcd3", etcd.section())) {
+            for (DemoNode node : harness.nodes()) {
+                TcpProxy proxy = new TcpProxy(node.restPort());
+                proxies.add(proxy);
+                harness.edit(node, config -> {
+                    ClusterHarness.section(config, "restapi").put("connect_address", node.at(proxy.port()));
+                    return config;
+                });
+            }
+            harness.started();
+            List<DemoNode> voters = SyncSteps.awaitVoters(harness, "/quorum", 2);
+            proxies.forEach(proxy -> proxy.delay(Duration.ofMillis(600)));
+            harness.killAgentAndPostgres(harness.leader());
+
+            harness.await("a new primary", () -> voters.stream()
+                    .anyMatch(voter -> !harness.isInRecovery(voter).orElse(true)));
+        } finally {
+            for (TcpProxy proxy : proxies) {
+                proxy.close();
+            }
+        }
+    }
+
     @Test
     void aPrimaryWhoseVolumeHangsIsReplaced(@TempDir Path directory) throws Exception {
         Path volume = Files.createDirectory(directory.resolve("volume"));
@@ -159,13 +192,8 @@ class LostLeaderIT {
             harness.edit(primary, config -> {
                 ClusterHarness.section(config, "postgresql")
                         .put("data_dir", volume.resolve("data").toString());
-                config.put(
-                        "regent",
-                        Map.of(
-                                "minimum_ttl",
-                                2,
-                                "state_dir",
-                                volume.resolve("state").toString()));
+                ClusterHarness.section(config, "regent")
+                        .put("state_dir", volume.resolve("state").toString());
                 return config;
             });
             harness.start(primary);

@@ -71,7 +71,9 @@ final class Restores {
 
     static void awaitPrimary(ClusterHarness harness, DemoNode node) throws Exception {
         harness.await(
-                node.name() + " to be the primary", () -> SyncSteps.returnsStatus(harness, node, "/primary", 200));
+                node.name() + " to be the primary",
+                () -> SyncSteps.returnsStatus(harness, node, "/primary", 200)
+                        && !harness.isInRecovery(node).orElse(true));
     }
 
     /** Returns the output of {@code regentctl}, whatever its exit code. */

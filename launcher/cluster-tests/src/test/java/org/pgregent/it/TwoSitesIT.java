@@ -237,10 +237,17 @@ class TwoSitesIT {
         Restores.commit(harness, primary, "only_here");
         edit(primary, "-s", "standby_cluster={host: 127.0.0.1, port: %d}".formatted(drilled.postgresPort()));
         harness.awaitInLog(primary, "so its data is kept");
-        assertThat(Restores.ctl(primary, "", "health"))
-                .contains("has commits that the source lacks", "promote-cluster");
+        harness.await(
+                "the finding", () -> Restores.ctl(primary, "", "health").contains("has commits that the source lacks"));
         Restores.ctl(primary, "", "promote-cluster --force");
-        Restores.assertHas(harness, awaitSite(east, "/primary"), "only_here");
+        DemoNode again = awaitSite(east, "/primary");
+        Restores.assertHas(harness, again, "only_here");
+
+        // The drill ends. Its commits span more than twice ttl too, but the operator accepts their loss.
+        Restores.commit(harness, drilled, "drill");
+        assertThat(Restores.ctl(drilled, "y\n", "demote-cluster --host 127.0.0.1 --port " + again.postgresPort()))
+                .contains("later commits are lost");
+        harness.awaitValue(drilled, "SELECT 1 FROM only_here WHERE n = 199");
     }
 
     private void awaitWarning(DemoNode standbyLeader, String text) throws Exception {
@@ -382,8 +389,7 @@ class TwoSitesIT {
         DemoNode next = awaitSite(List.of(other(west, leader)), "/standby-leader");
         awaitNewRow(primary, List.of(next));
 
-        LogicalSlotsIT.patch(
-                primary, "{\"standby_cluster\": {\"host\": \"127.0.0.1\", \"port\": " + next.postgresPort() + "}}");
+        edit(primary, "-s", "standby_cluster={host: 127.0.0.1, port: %d}".formatted(next.postgresPort()));
         awaitSite(east, "/standby-leader");
         String end = harness.awaitValue(primary, "SELECT checkpoint_lsn FROM pg_control_checkpoint()");
         harness.awaitValue(next, "SELECT 1 WHERE pg_last_wal_replay_lsn() > '" + end + "'");
@@ -477,9 +483,7 @@ class TwoSitesIT {
         if (standbyLeads) {
             DemoNode standby = other(east, primary);
             harness.terminate(standby);
-            LogicalSlotsIT.patch(
-                    primary,
-                    "{\"standby_cluster\": {\"host\": \"127.0.0.1\", \"port\": " + source.postgresPort() + "}}");
+            edit(primary, "-s", "standby_cluster={host: 127.0.0.1, port: %d}".formatted(source.postgresPort()));
             awaitSite(List.of(primary), "/standby-leader");
             page.run("west.yml promote-cluster", "y\n");
             harness.terminate(primary);

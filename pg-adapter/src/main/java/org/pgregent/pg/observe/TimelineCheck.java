@@ -87,13 +87,13 @@ public final class TimelineCheck {
             if (kept.span().isEmpty() && floor.filter(range.from()::isBefore).isEmpty()) {
                 continue;
             }
-            WalRecords.Commits found =
-                    records.commits(range.timeline(), range.from(), floor.or(range::to), control, deadline);
+            WalRecords.Commits found = records.commits(range, floor.or(range::to), control, deadline);
             found.first().ifPresent(times::add);
             found.last().ifPresent(times::add);
             if (found.unread()
-                    || floor.isPresent() && !times.isEmpty()
-                    || !times.isEmpty()
+                    || floor.isPresent() && found.any()
+                    || kept.span().isPresent()
+                            && !times.isEmpty()
                             && Duration.between(Collections.min(times), Collections.max(times))
                                             .compareTo(kept.span().orElseThrow())
                                     > 0) {
@@ -104,7 +104,10 @@ public final class TimelineCheck {
                         range.timeline(),
                         found.unread()
                                 ? "cannot be read any more"
-                                : "has commits from " + Collections.min(times) + " to " + Collections.max(times));
+                                : times.isEmpty()
+                                        ? "has a prepared transaction"
+                                        : "has commits from " + Collections.min(times) + " to "
+                                                + Collections.max(times));
                 return true;
             }
         }
@@ -203,9 +206,12 @@ public final class TimelineCheck {
         }
         List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
         Divergence found = divergence(open ? withoutPartialRecord(mine, history, deadline) : mine, timeline, history);
+        // Only a primary that has returned to an earlier state is behind its standby.
+        boolean ahead = mine.timeline().equals(timeline) && mine.lsn().isAfter(other.flushed());
         if (found == Divergence.NONE
-                && mine.record().isPresent()
-                && hasOwnWal(mine, other.flushed(), history, statement, deadline)) {
+                && (ahead
+                        || mine.record().isPresent()
+                                && hasOwnWal(mine, other.flushed(), history, statement, deadline))) {
             found = Divergence.DIVERGED;
         }
         LOG.info(

@@ -7,9 +7,9 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.Comparator;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
@@ -21,6 +21,7 @@ import org.pgregent.core.model.WalEnd;
  */
 final class WalFiles {
 
+    private static final Pattern SEGMENT = Pattern.compile("(?!0{8})[0-9A-F]{24}");
     private static final int SHORT_HEADER = 24;
     private static final int LONG_HEADER = 40;
 
@@ -43,34 +44,34 @@ final class WalFiles {
         this.pageSize = (int) pageSize;
     }
 
-    /** Returns the segments in use, in WAL order. A recycled file still has the addresses of its former position. */
-    List<WalEnd> segments() throws IOException {
-        List<WalEnd> segments = new ArrayList<>();
+    /** Returns the last segment in use. A recycled file still has the addresses of its former position. */
+    private Optional<WalEnd> lastSegment(Timeline last) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             for (String name : files.map(file -> file.getFileName().toString())
-                    .filter(name -> name.matches("(?!0{8})[0-9A-F]{24}"))
-                    .sorted()
+                    .filter(SEGMENT.asMatchPredicate())
+                    .sorted(Comparator.reverseOrder())
                     .toList()) {
                 long start = (Long.parseLong(name.substring(8, 16), 16) << 32)
                         + Long.parseLong(name.substring(16), 16) * segmentSize;
                 WalEnd segment = new WalEnd(new Timeline(Long.parseLong(name.substring(0, 8), 16)), new Lsn(start));
+                if (last.isBefore(segment.timeline())) {
+                    continue;
+                }
                 try (FileChannel file = open(segment)) {
                     if (read(file, 0, SHORT_HEADER).getLong(PAGE_ADDRESS) == start) {
-                        segments.add(segment);
+                        return Optional.of(segment);
                     }
                 } catch (NoSuchFileException recycled) {
                     // A running server has just renamed it.
                 }
             }
         }
-        return segments;
+        return Optional.empty();
     }
 
     /** Returns the end of the latest timeline up to {@code last}. An incomplete last record counts. */
     Optional<WalEnd> end(Timeline last) throws IOException {
-        Optional<WalEnd> segment = segments().stream()
-                .filter(each -> !last.isBefore(each.timeline()))
-                .reduce((earlier, later) -> later);
+        Optional<WalEnd> segment = lastSegment(last);
         if (segment.isEmpty()) {
             return segment;
         }

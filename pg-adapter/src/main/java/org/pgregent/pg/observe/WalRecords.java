@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.time.LocalDateTime;
 import java.time.ZoneOffset;
+import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -16,7 +17,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -51,9 +51,13 @@ public final class WalRecords {
     /** Matches a subtransaction overflow in pg_waldump's output. PostgreSQL 15 abbreviates it as "ovf". */
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
-    /** Matches the position and the time of a record that a client relies on. A prepared transaction counts too. */
-    private static final Pattern COMMIT = Pattern.compile(
-            "lsn: (\\p{XDigit}+/\\p{XDigit}+), prev [^,]*, desc: (?:COMMIT|PREPARE).*?(\\d{4}-\\d\\d-\\d\\d) (\\d\\d:\\d\\d:\\d\\d)");
+    /** Matches the type, the length, the position and the description of a record. */
+    private static final Pattern RECORD = Pattern.compile(
+            "rmgr: (\\w+) +len \\(rec/tot\\): *\\d+/ *(\\d{1,10}), tx: *\\d+, lsn: (\\p{XDigit}{1,8}/\\p{XDigit}{1,8}), prev [^,]*, desc: (.*)");
+
+    /** A PREPARE record begins with a name that the client has chosen, so its time is not used. */
+    private static final Pattern COMMIT_TIME =
+            Pattern.compile("COMMIT(?:_PREPARED \\d+:)? (\\d{4}-\\d\\d-\\d\\d) (\\d\\d:\\d\\d:\\d\\d)");
 
     private static final Map<String, String> ENVIRONMENT = Map.of("LC_ALL", "C", "LANG", "C", "TZ", "UTC");
 
@@ -121,33 +125,85 @@ public final class WalRecords {
         return !incomplete && !continuesAfter(timeline, replayed, control, deadline);
     }
 
-    /** The commit records in a range of the WAL. {@code unread}: some of that WAL is missing, and may have more. */
-    record Commits(Optional<Instant> first, Optional<Instant> last, boolean unread) {}
+    /**
+     * The commit records in a range of the WAL. A prepared transaction counts too.
+     *
+     * @param unread whether some of that WAL is missing or damaged, and may have more
+     */
+    record Commits(boolean any, Optional<Instant> first, Optional<Instant> last, boolean unread) {}
 
-    /** Finds the commit records of this timeline that begin at or after {@code from} and before {@code to}. */
-    Commits commits(Timeline timeline, Lsn from, Optional<Lsn> to, ControlData.Listing control, Deadline deadline)
+    /** Finds the commit records of this range that begin before {@code to}. */
+    Commits commits(Timelines.Range range, Optional<Lsn> to, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
-        Optional<Lsn> end = endOfFiles(timeline, control)
-                .filter(found -> found.timeline().equals(timeline))
-                .map(found -> Lsn.min(found.position(), to.orElse(found.position())));
-        if (end.isPresent() && !from.isBefore(end.get())) {
-            return new Commits(Optional.empty(), Optional.empty(), false);
+        Optional<Lsn> files = endOfFiles(range.timeline(), control)
+                .filter(found -> found.timeline().equals(range.timeline()))
+                .map(WalEnd::position);
+        // This node had all WAL of a timeline that it has left, even if its last segment is now named ".partial".
+        Optional<Lsn> end = range.to().or(() -> files).map(last -> Lsn.min(last, to.orElse(last)));
+        if (end.isPresent() && !range.from().isBefore(end.get())) {
+            return new Commits(false, Optional.empty(), Optional.empty(), false);
         }
-        if (end.isEmpty() || !hasSegment(timeline, from, control) || cannotRead("with commits after " + from)) {
-            return new Commits(Optional.empty(), Optional.empty(), true);
+        if (end.isEmpty() || !hasSegment(range.timeline(), range.from(), control)) {
+            return new Commits(false, Optional.empty(), Optional.empty(), true);
         }
-        AtomicReference<Instant> first = new AtomicReference<>();
-        AtomicReference<Instant> last = new AtomicReference<>();
-        Consumer<String> reader = line -> {
-            Matcher commit = COMMIT.matcher(line);
-            if (commit.find() && Lsn.parse(commit.group(1)).isBefore(end.get())) {
-                last.set(LocalDateTime.parse(commit.group(2) + "T" + commit.group(3))
-                        .toInstant(ZoneOffset.UTC));
-                first.compareAndSet(null, last.get());
+        CommitReader reader = new CommitReader(
+                range.from(), end.get(), control.number("WAL block size"), control.number("Bytes per WAL segment"));
+        dump(range.timeline(), range.from(), control, List.of(), reader::read, deadline);
+        // The files may end with an incomplete record, but a floor and a switch point follow a complete one.
+        return reader.result(to.equals(end));
+    }
+
+    /** Reads the output of pg_waldump, which ends in the same way at a damaged record as at the end of the WAL. */
+    private static final class CommitReader {
+        private final Lsn end;
+        private final long pageSize;
+        private final long segmentSize;
+        private Lsn reached;
+        private boolean any;
+        private Optional<Instant> first = Optional.empty();
+        private Optional<Instant> last = Optional.empty();
+
+        CommitReader(Lsn start, Lsn end, long pageSize, long segmentSize) {
+            this.reached = start;
+            this.end = end;
+            this.pageSize = pageSize;
+            this.segmentSize = segmentSize;
+        }
+
+        synchronized void read(String line) {
+            Matcher record = RECORD.matcher(line);
+            if (!record.lookingAt() || !Lsn.parse(record.group(3)).isBefore(end)) {
+                return;
             }
-        };
-        dump(timeline, from, control, List.of("-r", "Transaction"), reader, deadline);
-        return new Commits(Optional.ofNullable(first.get()), Optional.ofNullable(last.get()), false);
+            String description = record.group(4);
+            Lsn next = end(Lsn.parse(record.group(3)), Long.parseLong(record.group(2)), pageSize, segmentSize);
+            boolean switches = record.group(1).equals("XLOG") && description.startsWith("SWITCH");
+            reached = Lsn.max(
+                    reached, switches ? new Lsn((next.bytes() + segmentSize - 1) / segmentSize * segmentSize) : next);
+            if (record.group(1).equals("Transaction")
+                    && (description.startsWith("COMMIT") || description.startsWith("PREPARE"))) {
+                any = true;
+                last = time(description).or(() -> last);
+                first = first.or(() -> last);
+            }
+        }
+
+        private static Optional<Instant> time(String description) {
+            Matcher time = COMMIT_TIME.matcher(description);
+            try {
+                return time.lookingAt()
+                        ? Optional.of(LocalDateTime.parse(time.group(1) + "T" + time.group(2))
+                                .toInstant(ZoneOffset.UTC))
+                        : Optional.empty();
+            } catch (DateTimeParseException forgedByALineBreakInAName) {
+                return Optional.empty();
+            }
+        }
+
+        /** A position may be just after the header of the page before which a record ends. */
+        synchronized Commits result(boolean mustReachEnd) {
+            return new Commits(any, first, last, mustReachEnd && reached.behind(end) > LONG_HEADER);
+        }
     }
 
     /** Whether a standby has the WAL up to its minimum recovery point. That is assumed without pg_waldump too. */

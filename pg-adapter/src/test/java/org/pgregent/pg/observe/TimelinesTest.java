@@ -64,4 +64,29 @@ class TimelinesTest {
         assertThat(WalRecords.end(new Lsn(0x3FFFFE8), 114, page, segment)).isEqualTo(new Lsn(0x4000088));
         assertThat(WalRecords.end(new Lsn(0x3001F88), 114, page, segment)).isEqualTo(new Lsn(0x3002000));
     }
+
+    @Test
+    void findsTheWalThatAnotherServerLacks() {
+        List<HistoryLine> other = Timelines.parse("1 0/30 \n2 0/40\n3 0/90");
+
+        assertThat(Timelines.beyondFork(new Timeline(2), Timelines.parse("1 0/30"), other))
+                .as("a former primary")
+                .containsExactly(range(2, "0/40", ""));
+        assertThat(Timelines.beyondFork(new Timeline(4), Timelines.parse("1 0/38"), other))
+                .as("a node that left timeline 1 later, for a timeline of its own")
+                .containsExactly(range(1, "0/30", "0/38"), range(4, "0/38", ""));
+        assertThat(Timelines.beyondFork(new Timeline(2), Timelines.parse("1 0/20"), other))
+                .as("another timeline 2")
+                .containsExactly(range(2, "0/20", ""));
+        assertThat(Timelines.beyondFork(new Timeline(3), Timelines.parse("1 0/30\n2 0/40"), other))
+                .as("the other server was restored, and continues this node's timeline")
+                .containsExactly(range(3, "0/40", ""));
+    }
+
+    private static Timelines.Range range(long timeline, String from, String to) {
+        return new Timelines.Range(
+                new Timeline(timeline),
+                Lsn.parse(from),
+                Optional.of(to).filter(text -> !text.isEmpty()).map(Lsn::parse));
+    }
 }

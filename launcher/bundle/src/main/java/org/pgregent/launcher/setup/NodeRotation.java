@@ -20,6 +20,7 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.config.ClientConfig;
 import org.pgregent.launcher.config.HarmlessSettings;
+import org.pgregent.launcher.config.StateDirectory;
 import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.launcher.config.schema.Document;
 import org.pgregent.launcher.config.source.ConfigSource;
@@ -262,15 +263,20 @@ final class NodeRotation {
         }
     }
 
-    /** The stored keys can be read only with the former secret, so the agents form a new quorum. */
+    /** The stored keys can be read only with the former secret, so the agents form a new quorum. An intruder may have planted members and floors, so they also forget those. */
     private void eraseQuorum() throws IOException, InterruptedException {
         String dataDir = SetupCommand.text(config, "zookeeper.embedded.data_dir");
         AsUser.Result result = SetupCommand.postgres()
                 .shell(
-                        "rm -rf -- \"$1\"/version-2 \"$1\"/quorum.properties* \"$1\"/myid \"$2\"/version-2",
+                        "rm -rf -- \"$1\"/version-2 \"$1\"/quorum.properties* \"$1\"/myid \"$2\"/version-2 ${3:+\"$3\"/evidence}",
                         new byte[0],
                         dataDir,
-                        config.text("zookeeper.embedded.log_dir").orElse(dataDir));
+                        config.text("zookeeper.embedded.log_dir").orElse(dataDir),
+                        config.text("regent.state_dir")
+                                .or(() -> config.text("postgresql.data_dir")
+                                        .map(data -> StateDirectory.defaultFor(Path.of(data))
+                                                .toString()))
+                                .orElse(""));
         if (result.code() != 0) {
             throw new SetupException(result.output().strip());
         }

@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.launcher.ctl.client.CtlException;
 import org.pgregent.launcher.ctl.client.Member;
@@ -47,6 +48,9 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
             description = "The replication slot to use on the remote server.")
     private Optional<String> slot = Optional.empty();
 
+    /** The timeline whose loss the user has been warned of. */
+    private Optional<Long> discarded = Optional.empty();
+
     DemoteClusterCommand() {
         super("demote", "demotion", "standby_leader");
     }
@@ -55,12 +59,15 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
     @Override
     List<String> warnings(Member leader) throws CtlException {
         List<String> warnings = new ArrayList<>();
+        SourceCheck check = new SourceCheck(connector().config());
         List<String> hosts = host.map(text -> List.of(text.split(","))).orElse(List.of());
         for (int i = 0; i < hosts.size(); i++) {
             HostPort server =
                     new HostPort(hosts.get(i).strip(), port.isEmpty() ? 5432 : port.get(Math.min(i, port.size() - 1)));
-            new SourceCheck(connector().config()).warning(server, leader).ifPresent(warnings::add);
+            check.warning(server, leader).ifPresent(warnings::add);
         }
+        discarded =
+                leader.text("timeline").filter(any -> check.foundDivergence()).map(Long::parseLong);
         return warnings;
     }
 
@@ -80,6 +87,7 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
         }
         slot.ifPresent(value -> standby.put("primary_slot_name", value));
         restoreCommand.ifPresent(value -> standby.put("restore_command", value));
+        discarded.ifPresent(timeline -> standby.put(StandbyCluster.DISCARD_TIMELINE, timeline));
         return Map.of("standby_cluster", standby);
     }
 }

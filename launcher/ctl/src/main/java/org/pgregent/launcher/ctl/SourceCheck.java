@@ -20,8 +20,15 @@ final class SourceCheck {
 
     private final ClientConfig config;
 
+    private boolean diverged;
+
     SourceCheck(ClientConfig config) {
         this.config = config;
+    }
+
+    /** Whether a warning has said that commits are lost. */
+    boolean foundDivergence() {
+        return diverged;
     }
 
     Optional<String> warning(HostPort source, Member primary) {
@@ -35,6 +42,7 @@ final class SourceCheck {
             if (value(statement, "SHOW transaction_read_only", 1).equals("on")) {
                 return Optional.empty();
             }
+            diverged = true;
             long its = Long.parseLong(value(statement, "IDENTIFY_SYSTEM", 2));
             String fork = its <= timeline.get()
                     ? ""
@@ -69,6 +77,11 @@ final class SourceCheck {
         for (String key : List.of("password", "sslmode", "sslrootcert")) {
             config.text(USER + key).ifPresent(value -> properties.put(key, value));
         }
+        // Whoever listens at that address must not get the password in clear text.
+        Optional.of(config.text(USER + "require_auth").orElse("!password"))
+                .filter(methods -> !methods.isEmpty())
+                .ifPresent(methods -> properties.put("requireAuth", methods));
+        config.text(USER + "channel_binding").ifPresent(value -> properties.put("channelBinding", value));
         return DriverManager.getConnection("jdbc:postgresql:postgres", properties);
     }
 

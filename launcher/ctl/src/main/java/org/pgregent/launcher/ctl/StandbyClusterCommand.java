@@ -49,7 +49,8 @@ abstract class StandbyClusterCommand extends CtlCommand {
 
     @Override
     final int run() throws CtlException {
-        Map<String, Object> change = change();
+        // Invalid options are reported before the DCS is read.
+        change();
         Cluster cluster = cluster(name);
         ClusterState state = cluster.state();
         Member leader = state.leader()
@@ -65,7 +66,7 @@ abstract class StandbyClusterCommand extends CtlCommand {
         if (!force && !terminal().confirm("Are you sure you want to " + verb + " " + state.scope() + " cluster?")) {
             throw new CtlException("Aborted cluster " + noun);
         }
-        sendPatch(cluster, leader, change, "Failed to " + verb + " " + state.scope() + " cluster: ");
+        sendPatch(cluster, leader, change(), "Failed to " + verb + " " + state.scope() + " cluster: ");
         if (state.paused()) {
             terminal().printError("Warning: the cluster is paused, so the " + noun + " waits for 'regentctl resume'");
         }
