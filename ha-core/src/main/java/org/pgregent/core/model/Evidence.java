@@ -3,6 +3,7 @@ package org.pgregent.core.model;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
@@ -71,7 +72,7 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
     }
 
     private SortedMap<String, String> members(ClusterView dcs, NodeView node) {
-        SortedMap<String, String> known = new TreeMap<>(members);
+        NavigableMap<String, String> known = new TreeMap<>(members);
         known.keySet().removeIf(name -> hasLeft(new NodeName(name), dcs, node));
         dcs.members().forEach(member -> member.apiUrl()
                 .ifPresent(url -> known.put(member.name().value(), url)));

@@ -352,7 +352,11 @@ final class Scenario {
                 .split("/");
         Timeline timeline = new Timeline(parts.length > 1 ? Long.parseLong(parts[1]) : 1);
         Floor floor = new Floor(timeline, new Lsn(Long.parseLong(parts[0])), written, synchronous);
-return new Floors(line.has("next-floor") ? List.of(floor, new Floor(new Timeline(timeline.number() + 1), Lsn.ZERO, written, true)) : List.of(floor), 0);
+        return new Floors(
+                line.has("next-floor")
+                        ? List.of(floor, new Floor(new Timeline(timeline.number() + 1), Lsn.ZERO, written, true))
+                        : List.of(floor),
+                0);
     }
 
     private Evidence evidence() {

@@ -61,7 +61,7 @@ class PrivilegeDropTest {
     @Test
     void rootRejectsAPathThatAnotherAccountCanRedirect() throws Exception {
         assumeTrue(AsUser.isRunningAsRoot(), "only root can become another user");
-        Path file = Files.writeString(directory.resolve("node.yml"), "scope: main");
+        Files.writeString(directory.resolve("node.yml"), "scope: main");
         Path theirs = Files.createDirectory(directory.resolve("theirs"));
         Path link = Files.createSymbolicLink(theirs.resolve("link.yml"), Path.of("../node.yml"));
         Path ours = Files.createSymbolicLink(directory.resolve("ours.yml"), link);

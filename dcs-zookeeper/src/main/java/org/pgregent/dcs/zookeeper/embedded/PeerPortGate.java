@@ -113,6 +113,14 @@ final class PeerPortGate {
             return packet.read();
         }
 
+        @Override
+        public int read(byte[] into, int offset, int length) throws IOException {
+            if (length > 0 && packet.available() == 0) {
+                packet = new ByteArrayInputStream(readPacket(in, SASL_HEADER));
+            }
+            return length == 0 ? 0 : packet.read(into, offset, length);
+        }
+
         /** ZooKeeper looks ahead only within the first header. */
         @Override
         public synchronized void mark(int limit) {

@@ -133,7 +133,9 @@ public final class RenewCommand extends SetupCommand {
                     .generateCertificate(new ByteArrayInputStream(offered.get().getBytes(StandardCharsets.UTF_8)));
             if (isIssuedByOurCa(renewed)
                     && renewed.getPublicKey().equals(own.getPublicKey())
-                    && !renewed.getNotAfter().before(own.getNotAfter())) {
+                    && !renewed.getNotAfter()
+                            .toInstant()
+                            .isBefore(own.getNotAfter().toInstant())) {
                 return renewed;
             }
         }

@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.SortedSet;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.pgregent.launcher.config.ClientConfig;
@@ -42,7 +41,7 @@ final class Rotation {
     private final LocalServer server;
     private final PendingRotation pending;
     private final List<Node> nodes = new ArrayList<>();
-    private final SortedSet<String> shown = new TreeSet<>();
+    private final Set<String> shown = new TreeSet<>();
     private String outcome = "Nothing was changed";
 
     Rotation(Path configDir, ClientConfig config, NodeRotation own) throws SetupException {
