@@ -29,6 +29,7 @@
     <module>clients/jdbc</module>
     <module>launcher/agent</module>
     <module>clients/junit</module>
+    <module>clients/spring-boot-starter</module>
     <module>launcher/ctl</module>
     <module>launcher/bundle</module>
     <module>launcher/cluster-tests</module>
@@ -53,6 +54,7 @@
     <docker-java.version>3.7.1</docker-java.version>
     <error-prone-annotations.version>2.47.0</error-prone-annotations.version>
     <errorprone.version>2.42.0</errorprone.version>
+    <flyway.version>11.7.2</flyway.version>
     <grpc.version>1.70.0</grpc.version>
     <gson.version>2.10.1</gson.version>
     <guava.version>33.6.0-jre</guava.version>
@@ -77,6 +79,7 @@
     <slf4j.version>2.0.20</slf4j.version>
     <snakeyaml.version>2.5</snakeyaml.version>
     <snappy-java.version>1.1.10.7</snappy-java.version>
+    <spring-boot.version>3.5.16</spring-boot.version>
     <testcontainers.version>2.0.5</testcontainers.version>
     <vertx.version>4.5.27</vertx.version>
     <zookeeper.version>3.9.5</zookeeper.version>

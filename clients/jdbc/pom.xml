@@ -11,7 +11,7 @@
 
   <artifactId>pgregent-jdbc</artifactId>
   <name>pgregent :: jdbc</name>
-  <description>A DataSource that follows the primary or the standbys of a cluster</description>
+  <description>A JDBC driver for the primary or the standbys of a cluster, and a gate that hides switchovers</description>
 
   <properties>
     <module.name>org.pgregent.jdbc</module.name>
@@ -21,6 +21,19 @@
     <dependency>
       <groupId>org.postgresql</groupId>
       <artifactId>postgresql</artifactId>
+    </dependency>
+    <!-- For FlywayPlugin, which only Flyway loads. -->
+    <dependency>
+      <groupId>org.flywaydb</groupId>
+      <artifactId>flyway-core</artifactId>
+      <version>${flyway.version}</version>
+      <scope>provided</scope>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>*</artifactId>
+        </exclusion>
+      </exclusions>
     </dependency>
     <!-- The compiler reads the annotations of the driver's classes. -->
     <dependency>

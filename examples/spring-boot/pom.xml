@@ -41,16 +41,12 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pgregent-jdbc</artifactId>
+      <artifactId>pgregent-spring-boot-starter</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-dcs-zookeeper</artifactId>
       <scope>runtime</scope>
-    </dependency>
-    <dependency>
-      <groupId>org.springframework.boot</groupId>
-      <artifactId>spring-boot-starter-jdbc</artifactId>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>

@@ -67,6 +67,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-spring-boot-starter</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>pgregent-pg-adapter</artifactId>
         <version>${project.version}</version>
       </dependency>

@@ -5,7 +5,13 @@ server:
   address: 127.0.0.1
   port: 808${node}
 
-spring.sql.init.mode: always
+spring:
+  sql.init.mode: always
+  datasource:
+    # The local agent tells the driver of the others. The first start waits for initdb and for two more instances.
+    url: jdbc:pgregent://${pgregent.restapi.listen}/postgres?loginTimeout=300
+    username: postgres
+    password: ${password}
 
 # This section has the structure of the agent's configuration file.
 pgregent:

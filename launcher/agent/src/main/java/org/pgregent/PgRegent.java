@@ -1,6 +1,7 @@
 package org.pgregent;
 
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +13,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.launcher.config.schema.ConfigException;
@@ -86,6 +88,7 @@ public final class PgRegent implements AutoCloseable {
     public static final class Builder {
 
         private EmbeddedConfig config = EmbeddedConfig.EMPTY;
+        private final List<DcsProvider> providers = new ArrayList<>();
         private RoleListener roleListener = role -> {};
         private Consumer<? super PgRegentException> failureListener = failure -> {};
 
@@ -149,6 +152,15 @@ public final class PgRegent implements AutoCloseable {
         /** Sets {@code zookeeper.hosts}, each as {@code host:port}. This requires {@code pgregent-dcs-zookeeper}. */
         public Builder zooKeeper(String... hosts) {
             return set(List.of("zookeeper", "hosts"), List.of(hosts));
+        }
+
+        /**
+         * Supplies a DCS provider, such as one that uses the application's own client. If this is called, no provider is loaded
+         * from the class path or the plug-in directory. The configuration must still have the provider's section.
+         */
+        public Builder dcs(DcsProvider provider) {
+            providers.add(provider);
+            return this;
         }
 
         /**
@@ -218,7 +230,7 @@ public final class PgRegent implements AutoCloseable {
         this.listener = builder.roleListener;
         this.failureListener = builder.failureListener;
         try {
-            this.node = new EmbeddedNode(builder.config, this::updateFromCycle);
+            this.node = new EmbeddedNode(builder.config, List.copyOf(builder.providers), this::updateFromCycle);
         } catch (ConfigException e) {
             throw new PgRegentException(e.problems());
         }

@@ -3,6 +3,7 @@ package org.pgregent.jdbc;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.net.ConnectException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -11,6 +12,7 @@ import java.net.http.HttpResponse.BodySubscriber;
 import java.net.http.HttpResponse.BodySubscribers;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
+import java.security.cert.CertificateException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -23,6 +25,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
 
 /** Follows one agent until its thread is interrupted: by its event stream if it has one, and otherwise by polling. */
 final class AgentWatcher implements Runnable {
@@ -38,13 +41,23 @@ final class AgentWatcher implements Runnable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
     private static final int POLLS_BEFORE_NEXT_STREAM = 5;
 
+    /** Why an agent is unavailable. {@code permanent}: the client's settings do not fit, so waiting does not help. */
+    record Failure(String text, boolean permanent) {}
+
     private final HttpClient http;
     private final URI agent;
     private final boolean tlsOnly;
     private final Consumer<Report> reports;
+    private final Consumer<Optional<Failure>> failures;
     private boolean failing;
 
-    AgentWatcher(HttpClient http, URI agent, boolean tlsOnly, Consumer<Report> reports) {
+    AgentWatcher(
+            HttpClient http,
+            URI agent,
+            boolean tlsOnly,
+            Consumer<Report> reports,
+            Consumer<Optional<Failure>> failures) {
+        this.failures = failures;
         this.tlsOnly = tlsOnly;
         this.http = http;
         this.agent = agent;
@@ -77,7 +90,13 @@ final class AgentWatcher implements Runnable {
                         continue;
                     }
                 } catch (IOException | IllegalArgumentException e) {
-                    LOG.log(failing ? Level.DEBUG : Level.INFO, "The agent at {0} is unavailable: {1}", agent, e);
+                    Failure failure = diagnose(e);
+                    LOG.log(
+                            failing ? Level.DEBUG : failure.permanent() ? Level.WARNING : Level.INFO,
+                            "The agent at {0} is unavailable: {1}",
+                            agent,
+                            failure.text());
+                    failures.accept(Optional.of(failure));
                     failing = true;
                 }
                 reports.accept(Report.NONE);
@@ -86,6 +105,45 @@ final class AgentWatcher implements Runnable {
         } catch (InterruptedException closed) {
             Thread.currentThread().interrupt();
         }
+    }
+
+    /** Tries the other scheme to find out whether TLS is the cause. That request has no secret, and its answer is not used. */
+    private Failure diagnose(Exception failure) throws InterruptedException {
+        boolean https = agent.getScheme().equals("https");
+        Optional<CertificateException> untrusted = causeOfType(failure, CertificateException.class);
+        if (untrusted.isPresent()) {
+            return new Failure(
+                    "its certificate is not accepted (" + untrusted.get().getMessage()
+                            + "); set sslrootcert to the cluster's CA, and use the address for which the certificate was issued",
+                    true);
+        } else if (causeOfType(failure, ConnectException.class).isPresent()) {
+            return new Failure("cannot connect; check the address, and that the agent is running", false);
+        } else if (causeOfType(failure, TimeoutException.class).isEmpty()
+                && answersAt(URI.create((https ? "http://" : "https://") + agent.getRawAuthority() + "/liveness"))) {
+            return new Failure(
+                    https
+                            ? "it does not use TLS; set agentTls=false, or use http://"
+                            : "it uses TLS; set sslrootcert to the cluster's CA, or use https://",
+                    true);
+        }
+        return agent.getPort() == 5432
+                ? new Failure(
+                        "5432 is usually PostgreSQL's port; name that of the agent's REST API, usually 8008", true)
+                : new Failure(String.valueOf(failure.getMessage()), false);
+    }
+
+    private boolean answersAt(URI uri) throws InterruptedException {
+        try {
+            return send(http, HttpRequest.newBuilder(uri).build(), TIMEOUT).statusCode() != 400;
+        } catch (IOException e) {
+            return causeOfType(e, CertificateException.class).isPresent();
+        }
+    }
+
+    static <T extends Throwable> Optional<T> causeOfType(@Nullable Throwable failure, Class<T> type) {
+        return failure == null
+                ? Optional.empty()
+                : type.isInstance(failure) ? Optional.of(type.cast(failure)) : causeOfType(failure.getCause(), type);
     }
 
     private void poll() throws IOException, InterruptedException {
@@ -132,7 +190,9 @@ final class AgentWatcher implements Runnable {
     }
 
     private void report(String json, boolean pushed) throws IOException {
-        reports.accept(Report.parse(json, pushed, tlsOnly));
+        Report report = Report.parse(json, pushed, tlsOnly);
+        reports.accept(report);
+        failures.accept(Optional.empty());
         failing = false;
     }
 

@@ -8,6 +8,8 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.sql.SQLException;
+import java.sql.SQLNonTransientConnectionException;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Base64;
@@ -18,10 +20,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import javax.net.ssl.SSLContext;
 import org.jspecify.annotations.Nullable;
 
@@ -54,6 +59,12 @@ public final class Cluster implements AutoCloseable {
     private final List<Consumer<? super ClusterEvent>> listeners = new CopyOnWriteArrayList<>();
     private final List<Runnable> observers = new CopyOnWriteArrayList<>();
     private final ExecutorService events = Executors.newSingleThreadExecutor(work -> daemon("events", work));
+    private final Map<URI, AgentWatcher.Failure> failures = new ConcurrentHashMap<>();
+
+    /** The open sessions of all data sources on this cluster. A thread may use several of them at once. */
+    final Set<Session> sessions = ConcurrentHashMap.newKeySet();
+
+    private volatile boolean answered;
     private volatile Topology topology = Topology.UNKNOWN;
     private volatile boolean closed;
 
@@ -113,7 +124,9 @@ public final class Cluster implements AutoCloseable {
             if (timeout.minusNanos(System.nanoTime() - start).isNegative()) {
                 throw new ClusterException(
                         "no primary was found within " + timeout.toSeconds() + " s; "
-                                + (topology.live() ? "the members are " + members() : "no member answers at " + seeds),
+                                + (topology.live()
+                                        ? "the members are " + members()
+                                        : "no member answers" + describeFailures()),
                         failure);
             }
             Thread.sleep(PRIMARY_POLL_MILLIS);
@@ -198,6 +211,33 @@ public final class Cluster implements AutoCloseable {
         return topology;
     }
 
+    boolean anySession(Predicate<Session> condition) {
+        return sessions.stream().anyMatch(condition);
+    }
+
+    /**
+     * Returns whether an agent has answered, or all that the application has named have failed.
+     *
+     * @throws SQLException if none has ever answered, and the application's settings are the cause
+     */
+    boolean requireUsable() throws SQLException {
+        if (answered || !failures.keySet().containsAll(seeds)) {
+            return answered;
+        } else if (failures.values().stream().anyMatch(AgentWatcher.Failure::permanent)) {
+            throw new SQLNonTransientConnectionException("no agent can be used" + describeFailures(), "08001");
+        }
+        return true;
+    }
+
+    String describeFailures() {
+        return seeds.stream()
+                .map(seed -> "; " + seed + ": "
+                        + Optional.ofNullable(failures.get(seed))
+                                .map(AgentWatcher.Failure::text)
+                                .orElse(answered ? "it cannot reach the DCS" : "it has not answered yet"))
+                .collect(Collectors.joining());
+    }
+
     boolean isClosed() {
         return closed;
     }
@@ -219,6 +259,7 @@ public final class Cluster implements AutoCloseable {
             if (!Thread.currentThread().equals(watchers.get(agent))) {
                 return;
             }
+            answered |= !report.equals(Report.NONE);
             Topology before = topology;
             topology = before.with(agent, report, System.nanoTime());
             topology.eventsSince(before).forEach(event -> events.execute(() -> deliver(event)));
@@ -246,12 +287,19 @@ public final class Cluster implements AutoCloseable {
                 if (!agents.contains(agent)) {
                     Optional.ofNullable(watchers.remove(agent)).ifPresent(Thread::interrupt);
                     topology = topology.with(agent, Report.NONE, System.nanoTime());
+                    failures.remove(agent);
                 }
             }
             agents.removeAll(watchers.keySet());
             for (URI agent : agents) {
                 Thread thread = daemon(
-                        agent.toString(), new AgentWatcher(http, agent, tlsOnly, report -> update(agent, report)));
+                        agent.toString(),
+                        new AgentWatcher(
+                                http,
+                                agent,
+                                tlsOnly,
+                                report -> update(agent, report),
+                                failure -> failures.compute(agent, (uri, before) -> failure.orElse(null))));
                 watchers.put(agent, thread);
                 thread.start();
             }

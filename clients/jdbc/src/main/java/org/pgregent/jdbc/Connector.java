@@ -1,26 +1,110 @@
 package org.pgregent.jdbc;
 
+import java.io.IOException;
+import java.lang.System.Logger;
+import java.lang.System.Logger.Level;
+import java.net.InetAddress;
+import java.net.Socket;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.security.cert.CertificateException;
 import java.sql.SQLException;
+import java.util.Map;
+import java.util.Optional;
 import java.util.Properties;
-import org.postgresql.Driver;
+import java.util.concurrent.atomic.AtomicReference;
+import javax.net.SocketFactory;
+import org.jspecify.annotations.Nullable;
 import org.postgresql.PGProperty;
 import org.postgresql.core.BaseConnection;
 
 /** Opens physical connections with the PostgreSQL JDBC driver. Thread-safe. */
 final class Connector {
 
-    private static final Driver DRIVER = new Driver();
+    private static final Logger LOG = System.getLogger(Connector.class.getName());
+    private static final org.postgresql.Driver DRIVER = new org.postgresql.Driver();
+
+    /** A connection, and its TCP socket unless the application has a socket factory of its own. */
+    record Link(BaseConnection connection, Optional<Socket> socket) implements AutoCloseable {
+
+        /** Java cannot close a TLS socket while a thread is blocked in sending on it, so the one below is closed first. */
+        void abort() {
+            try {
+                if (socket.isPresent()) {
+                    socket.get().close();
+                }
+            } catch (IOException e) {
+                LOG.log(Level.DEBUG, "A socket did not close cleanly", e);
+            }
+            connection.getQueryExecutor().abort();
+        }
+
+        @Override
+        public void close() {
+            try {
+                connection.close();
+            } catch (SQLException e) {
+                LOG.log(Level.DEBUG, "A connection did not close cleanly", e);
+            }
+        }
+    }
+
+    /** Shows {@link #open} the socket that the driver creates. It is public only for the driver. */
+    public static final class Sockets extends SocketFactory {
+
+        private static final ThreadLocal<AtomicReference<@Nullable Socket>> CREATED = new ThreadLocal<>();
+
+        /** In an application server, the driver's class loader may not see this library. */
+        private static boolean isVisibleToDriver() {
+            try {
+                return Class.forName(Sockets.class.getName(), false, org.postgresql.Driver.class.getClassLoader())
+                        == Sockets.class;
+            } catch (ClassNotFoundException e) {
+                return false;
+            }
+        }
+
+        @Override
+        public Socket createSocket() {
+            Socket socket = new Socket();
+            Optional.ofNullable(CREATED.get()).ifPresent(last -> last.set(socket));
+            return socket;
+        }
+
+        @Override
+        public Socket createSocket(String host, int port) throws IOException {
+            return new Socket(host, port);
+        }
+
+        @Override
+        public Socket createSocket(String host, int port, InetAddress local, int localPort) throws IOException {
+            return new Socket(host, port, local, localPort);
+        }
+
+        @Override
+        public Socket createSocket(InetAddress host, int port) throws IOException {
+            return new Socket(host, port);
+        }
+
+        @Override
+        public Socket createSocket(InetAddress host, int port, InetAddress local, int localPort) throws IOException {
+            return new Socket(host, port, local, localPort);
+        }
+    }
 
     private final String database;
     private final Properties properties = new Properties();
 
-    Connector(String database, Properties settings) {
+    Connector(String database, Map<String, String> settings) {
         this.database = URLEncoder.encode(database, StandardCharsets.UTF_8);
         PGProperty.CONNECT_TIMEOUT.set(properties, 5);
         PGProperty.TCP_KEEP_ALIVE.set(properties, true);
+        if (Sockets.isVisibleToDriver()) {
+            PGProperty.SOCKET_FACTORY.set(properties, Sockets.class.getName());
+        }
         properties.putAll(settings);
+        // With a login timeout, the driver would connect on another thread.
+        PGProperty.LOGIN_TIMEOUT.set(properties, 0);
         // The server must notice a lost client soon, because that client's sessions would block each drain.
         PGProperty.OPTIONS.set(
                 properties,
@@ -29,7 +113,7 @@ final class Connector {
     }
 
     /** Connects with {@code connectTimeout} as the network timeout, because a server can hang after it has accepted. */
-    BaseConnection open(String address, boolean monitor) throws SQLException {
+    Link open(String address, boolean monitor) throws SQLException {
         Properties settings = new Properties();
         settings.putAll(properties);
         PGProperty.SOCKET_TIMEOUT.set(settings, timeoutSeconds());
@@ -40,8 +124,14 @@ final class Connector {
         int colon = address.lastIndexOf(':');
         PGProperty.PG_HOST.set(settings, address.substring(0, colon));
         PGProperty.PG_PORT.set(settings, address.substring(colon + 1));
-        if (DRIVER.connect("jdbc:postgresql:" + database, settings) instanceof BaseConnection connection) {
-            return connection;
+        AtomicReference<@Nullable Socket> socket = new AtomicReference<>();
+        Sockets.CREATED.set(socket);
+        try {
+            if (DRIVER.connect("jdbc:postgresql:" + database, settings) instanceof BaseConnection connection) {
+                return new Link(connection, Optional.ofNullable(socket.get()));
+            }
+        } finally {
+            Sockets.CREATED.remove();
         }
         throw new SQLException("'" + address + "' is not a valid host:port", "08004");
     }
@@ -55,13 +145,9 @@ final class Connector {
         return PGProperty.SOCKET_TIMEOUT.getInt(properties) * 1000;
     }
 
-    boolean readOnly() {
-        return PGProperty.READ_ONLY.getBoolean(properties);
-    }
-
-    /** Returns whether the driver implements the read-only flag by changing default_transaction_read_only. */
-    boolean setsReadOnlyParameter() {
-        return "always".equals(PGProperty.READ_ONLY_MODE.getOrDefault(properties));
+    /** Returns whether the driver begins the transactions of a read-only connection as read-only. */
+    boolean enforcesReadOnly() {
+        return !"ignore".equals(PGProperty.READ_ONLY_MODE.getOrDefault(properties));
     }
 
     /** Returns whether a server has rejected a connection for a reason that no failover would change. */
@@ -71,6 +157,8 @@ final class Connector {
         if (state.equals("28000") && String.valueOf(e.getMessage()).contains("pg_hba.conf rejects")) {
             return false;
         }
-        return state.equals("08004") || !(state.startsWith("08") || state.startsWith("57P"));
+        return state.equals("08004")
+                || !(state.startsWith("08") || state.startsWith("57P"))
+                || AgentWatcher.causeOfType(e, CertificateException.class).isPresent();
     }
 }

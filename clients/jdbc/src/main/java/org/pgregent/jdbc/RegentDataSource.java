@@ -3,59 +3,58 @@ package org.pgregent.jdbc;
 import java.io.PrintWriter;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.sql.SQLFeatureNotSupportedException;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
-import java.util.Properties;
+import java.util.Map;
 import java.util.logging.Logger;
 import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A data source whose connections follow the primary, or the standbys, of a cluster. It is not a pool; use it below
- * one. Thread-safe.
+ * A data source that connects to the primary, or to the standbys, of a cluster. It is the counterpart of {@link Driver} for
+ * an application that has a {@link Cluster}. It is not a pool; use it below one, and {@link SwitchoverGate} above. Thread-safe.
  *
  * <pre>{@code
  * Cluster cluster = Cluster.connect("http://db1:8008", "http://db2:8008", "http://db3:8008");
- * HikariConfig pool = new HikariConfig();
+ * HikariDataSource pool = new HikariDataSource();
  * pool.setDataSource(RegentDataSource.primary(cluster).database("app").credentials(user, password).build());
- * DataSource writes = new HikariDataSource(pool);
+ * DataSource writes = new SwitchoverGate(pool);
  * }</pre>
  *
- * <p>In a switchover, running transactions finish and new ones wait for the new primary. If a server is lost, the
- * SQLSTATE reports what happened to the transaction:
+ * <p>A connection never changes its session. If that ends, the connection reports it once, and is then closed:
  *
  * <ul>
- *   <li>No error: the transaction had not begun, and runs on the new server.
- *   <li>{@code 40001}: the transaction was rolled back. Call {@link Connection#rollback()} and repeat it.
+ *   <li>{@code 40001}: the server was lost, and nothing was committed. Repeat the transaction on a new connection.
  *   <li>{@code 08007}: the transaction may have been committed. Check before you repeat it.
- *   <li>{@code 08003}: the session had state that cannot be moved, such as a temporary table. Open a new connection.
+ *   <li>{@code 08003}: the connection was closed for a switchover while it had no transaction. Nothing was executed.
  * </ul>
  */
 public final class RegentDataSource implements DataSource, AutoCloseable {
 
-    private final Router router;
+    private final Routers routers;
+    private final Route route;
     private final Duration maxWait;
     private volatile int loginTimeout;
     private volatile @Nullable PrintWriter logWriter;
 
     private RegentDataSource(Builder builder) {
-        Connector connector = new Connector(builder.database, builder.properties);
-        router = new Router(builder.cluster, connector, builder.hosts, builder.standbys, builder.maxLagBytes);
+        routers = new Routers(builder.cluster, false);
+        route = new Route(builder.database, builder.properties, builder.target, builder.maxLagBytes, builder.hosts);
         maxWait = builder.maxWait;
     }
 
     /** Returns a builder for a data source that connects to the primary. */
     public static Builder primary(Cluster cluster) {
-        return new Builder(cluster, false);
+        return new Builder(cluster, Route.Target.PRIMARY);
     }
 
     /**
      * Returns a builder for a data source that distributes its connections over the standbys, except those with the tag
-     * {@code noloadbalance}. It never connects an application to the primary.
+     * {@code noloadbalance}. It connects to the primary only with {@link Builder#fallBackToPrimary}.
      */
     public static Builder replicas(Cluster cluster) {
-        return new Builder(cluster, true);
+        return new Builder(cluster, Route.Target.SECONDARY);
     }
 
     /**
@@ -67,20 +66,24 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
      */
     @Override
     public Connection getConnection() throws SQLException {
-        return LogicalConnection.open(router, loginTimeout > 0 ? Duration.ofSeconds(loginTimeout) : maxWait, maxWait);
+        return connect(route);
     }
 
-    /** Not supported: use {@link Builder#credentials}. */
+    /** Opens a connection like {@link #getConnection()}, with these credentials instead of the builder's. */
     @Override
-    public Connection getConnection(String user, String password) throws SQLException {
-        throw new SQLFeatureNotSupportedException(
-                "set the user and the password with RegentDataSource.Builder.credentials, not in the pool");
+    public Connection getConnection(@Nullable String user, @Nullable String password) throws SQLException {
+        return connect(route.as(user, password));
+    }
+
+    private Connection connect(Route chosen) throws SQLException {
+        return routers.connect(chosen, loginTimeout > 0 ? Duration.ofSeconds(loginTimeout) : maxWait)
+                .orElseThrow(() -> new SQLException("the data source has been closed", "08003"));
     }
 
     /** Stops monitoring the servers and aborts all connections. The {@link Cluster} stays open. */
     @Override
     public void close() {
-        router.close();
+        routers.close();
     }
 
     @Override
@@ -136,16 +139,16 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
      */
     public static final class Builder {
         private final Cluster cluster;
-        private final boolean standbys;
-        private final Properties properties = new Properties();
+        private final Map<String, String> properties = new HashMap<>();
+        private Route.Target target;
         private String database = "";
         private List<String> hosts = List.of();
         private Duration maxWait = Duration.ofSeconds(60);
         private long maxLagBytes = Long.MAX_VALUE;
 
-        private Builder(Cluster cluster, boolean standbys) {
+        private Builder(Cluster cluster, Route.Target target) {
             this.cluster = cluster;
-            this.standbys = standbys;
+            this.target = target;
         }
 
         /** Sets the database. The default is the user name. */
@@ -161,7 +164,7 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
 
         /** Sets a connection parameter of the PostgreSQL JDBC driver, such as {@code sslmode}. */
         public Builder property(String name, String value) {
-            properties.setProperty(name, value);
+            properties.put(name, value);
             return this;
         }
 
@@ -174,7 +177,7 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
             return this;
         }
 
-        /** Sets how long a new transaction waits for a server before it fails with 08001. The default is 60 s. */
+        /** Sets how long a new connection waits for a server before it fails with 08001. The default is 60 s. */
         public Builder maxWait(Duration limit) {
             maxWait = limit;
             return this;
@@ -186,11 +189,26 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
          * @throws IllegalStateException if this is a builder for the primary
          */
         public Builder maxLagBytes(long bytes) {
-            if (!standbys) {
-                throw new IllegalStateException("maxLagBytes applies only to RegentDataSource.replicas");
-            }
+            requireStandbys("maxLagBytes");
             maxLagBytes = bytes;
             return this;
+        }
+
+        /**
+         * Connects to the primary while no standby qualifies. A pool replaces such connections once one does.
+         *
+         * @throws IllegalStateException if this is a builder for the primary
+         */
+        public Builder fallBackToPrimary() {
+            requireStandbys("fallBackToPrimary");
+            target = Route.Target.PREFER_SECONDARY;
+            return this;
+        }
+
+        private void requireStandbys(String setting) {
+            if (target == Route.Target.PRIMARY) {
+                throw new IllegalStateException(setting + " applies only to RegentDataSource.replicas");
+            }
         }
 
         /** Creates the data source. It does not connect to a server before its first use. */

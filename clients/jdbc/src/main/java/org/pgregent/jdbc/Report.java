@@ -2,6 +2,7 @@ package org.pgregent.jdbc;
 
 import java.io.IOException;
 import java.net.URI;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -16,9 +17,9 @@ import java.util.Set;
  * @param unbalanced the addresses of the members with the tag {@code noloadbalance}
  * @param pushed whether the report came from an event stream, which also announces drains
  */
-record Report(List<Member> members, Set<String> unbalanced, boolean draining, boolean pushed) {
+record Report(List<Member> members, Set<String> unbalanced, boolean draining, Duration drainTimeout, boolean pushed) {
 
-    static final Report NONE = new Report(List.of(), Set.of(), false, false);
+    static final Report NONE = new Report(List.of(), Set.of(), false, Duration.ZERO, false);
 
     /** Each member costs a thread. */
     private static final int MEMBERS_MAX = 200;
@@ -50,7 +51,15 @@ record Report(List<Member> members, Set<String> unbalanced, boolean draining, bo
                 }
             }
         }
-        return new Report(List.copyOf(members), unbalanced, "true".equals(cluster.get("draining")), pushed);
+        long millis = cluster.get("drain_timeout_ms") instanceof String text && text.matches("\\d{1,9}")
+                ? Long.parseLong(text)
+                : 2000;
+        return new Report(
+                List.copyOf(members),
+                unbalanced,
+                "true".equals(cluster.get("draining")),
+                Duration.ofMillis(millis),
+                pushed);
     }
 
     private static Member member(Map<?, ?> fields, boolean tlsOnly) throws IOException {

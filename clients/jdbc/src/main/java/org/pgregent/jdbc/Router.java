@@ -24,8 +24,7 @@ import org.pgregent.jdbc.Servers.Probe;
 import org.pgregent.jdbc.Servers.Role;
 
 /**
- * Chooses the server for the connections of one data source. One thread per server probes its role by SQL, so that a
- * server that hangs delays no other. Another thread releases or aborts connections that must move. Thread-safe.
+ * Chooses the server for the connections of one {@link Route}. One thread per server probes its role by SQL, so that a server that hangs delays no other. Another thread ends the sessions that are lost or drained. Thread-safe.
  */
 final class Router {
 
@@ -42,19 +41,17 @@ final class Router {
                    extract(epoch from pg_postmaster_start_time())
             """;
 
+    final Cluster cluster;
     final Connector connector;
-    final boolean standbys;
-
-    private final Cluster cluster;
-    private final List<String> hosts;
-    private final long maxLagBytes;
-    private final Set<LogicalConnection> connections = ConcurrentHashMap.newKeySet();
+    private final Route route;
+    private final Runnable everySecond;
+    private final Set<Session> sessions = ConcurrentHashMap.newKeySet();
     private final ExecutorService threads = Executors.newCachedThreadPool(work -> Cluster.daemon("monitor", work));
     private final AtomicInteger failures = new AtomicInteger();
     private final AtomicInteger turn = new AtomicInteger();
     private volatile Servers servers = new Servers(Topology.UNKNOWN, Map.of());
     private volatile List<String> targets = List.of();
-    private volatile boolean announcesDrains;
+
     private volatile boolean closed;
 
     // Guarded by this.
@@ -65,59 +62,99 @@ final class Router {
     private long lastTimeline;
     private int waiters;
 
-    Router(Cluster cluster, Connector connector, List<String> hosts, boolean standbys, long maxLagBytes) {
+    /** @param everySecond runs at least that often, without any lock, once the router has been used */
+    Router(Cluster cluster, Route route, Runnable everySecond) {
         this.cluster = cluster;
-        this.connector = connector;
-        this.hosts = hosts;
-        this.standbys = standbys;
-        this.maxLagBytes = maxLagBytes;
+        this.connector = new Connector(route.database(), route.driver());
+        this.route = route;
+        this.everySecond = everySecond;
     }
 
-    void add(LogicalConnection connection) {
-        connections.add(connection);
+    /** Opens a session on a suitable server, and waits for one if necessary. */
+    Session connect(Duration timeout) throws SQLException {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        SQLException failure = null;
+        while (true) {
+            String address = await(deadline, failure);
+            try {
+                Session session = new Session(this, address);
+                sessions.add(session);
+                cluster.sessions.add(session);
+                if (!closed
+                        && targets.contains(address)
+                        && session.standby != servers.primary().equals(Optional.of(address))) {
+                    return session;
+                }
+                session.close(Session.End.CLOSED);
+                failure = new SQLException(address + " has changed its role", "08001");
+            } catch (SQLException e) {
+                if (Connector.isRejection(e)) {
+                    throw e;
+                }
+                failure = e;
+            }
+        }
     }
 
-    void remove(LogicalConnection connection) {
-        connections.remove(connection);
+    void remove(Session session) {
+        sessions.remove(session);
+        cluster.sessions.remove(session);
     }
 
-    /** Returns whether new transactions must wait. */
-    boolean draining() {
-        return !standbys && servers.topology().draining(System.nanoTime());
+    boolean hasSessions() {
+        return !sessions.isEmpty();
     }
 
-    /** Returns whether a drain would wait for a transaction of this thread, so the thread must not wait for it. */
-    boolean drainAwaitsCurrentThread() {
-        return connections.stream().anyMatch(LogicalConnection::delaysDrainInCurrentThread);
+    /** Returns whether a pool should replace this session, although it may still work. */
+    boolean mustLeave(Session session) {
+        return !targets.contains(session.address)
+                ? route.target() != Route.Target.PRIMARY || isLost(session) || servers.isBeingReplaced(session.address)
+                : session.standby
+                        && route.target() == Route.Target.PREFER_SECONDARY
+                        && servers.primary().equals(Optional.of(session.address));
     }
 
-    boolean drainingFor(Duration time) {
-        return draining() && System.nanoTime() - servers.topology().drainStart().orElse(0) > time.toNanos();
-    }
-
-    /** Returns whether sessions should hold the lock that makes the leader wait for them. */
-    boolean announcesDrains() {
-        return announcesDrains;
-    }
-
-    boolean hasServer() {
-        return !targets.isEmpty();
-    }
-
-    /** Returns whether a connection to this server must move before its next transaction. */
-    boolean mustLeave(String address) {
-        return !targets.contains(address) && (standbys || isLost(address) || servers.isBeingReplaced(address));
-    }
-
-    /** Returns whether connections to this server must be aborted, even within a transaction. */
-    boolean isLost(String address) {
-        return closed || (standbys ? servers.isLostStandby(address) : servers.isLostPrimary(address));
-    }
-
-    /** After a reset of the server's machine, nothing closes a socket that is waiting for a response. */
-    boolean hasRestarted(Session session) {
+    /** Returns whether the session must be aborted, even within a transaction. After a reset of the server's machine, nothing else closes its socket. */
+    boolean isLost(Session session) {
         Probe probe = servers.probes().get(session.address);
-        return !standbys && probe != null && probe.serverStart() > session.serverStart;
+        return closed
+                || probe != null && probe.serverStart() > session.serverStart
+                || (session.standby ? servers.isLostStandby(session.address) : servers.isLostPrimary(session.address));
+    }
+
+    boolean isDown(String address) {
+        return servers.isDown(address);
+    }
+
+    /** Returns whether the server of a session that has just ended is still there. One that refuses the login is. */
+    boolean hasSurvived(Session session) {
+        try (Connector.Link link = connector.open(session.address, true);
+                ResultSet row = link.connection().execSQLQuery(PROBE)) {
+            row.next();
+            return row.getBoolean(1) == session.standby && row.getDouble(4) == session.serverStart;
+        } catch (SQLException e) {
+            return Connector.isRejection(e);
+        }
+    }
+
+    /** Asks the server whether a session is executing something, such as a COPY, that this library does not see. */
+    boolean isBusy(Session session) {
+        try (Connector.Link link = connector.open(session.address, true);
+                ResultSet row = link.connection()
+                        .execSQLQuery("select from pg_catalog.pg_stat_activity where state = 'active' and pid = "
+                                + session.connection.getBackendPID())) {
+            return row.next();
+        } catch (SQLException e) {
+            LOG.log(Level.DEBUG, "Assuming that a session on " + session.address + " is idle", e);
+            return false;
+        }
+    }
+
+    /** While a gate has lent connections, their threads may need more, so the pool may still open some. */
+    private boolean mustWaitForDrain() {
+        return cluster.topology().draining()
+                && servers.primary().filter(targets::contains).isPresent()
+                && !cluster.anySession(Session::isLent);
     }
 
     /** Returns a counter of broken connections. When it changes, idle connections may be broken too. */
@@ -133,9 +170,8 @@ final class Router {
      * Blocks until no drain is in progress and a server is available, and returns its address.
      *
      * @param failure the error of the caller's previous attempt, which is repeated only after a pause
-     * @param ignoreDrain whether to return a server even during a drain
      */
-    synchronized String await(long deadline, @Nullable SQLException failure, boolean ignoreDrain) throws SQLException {
+    private synchronized String await(long deadline, @Nullable SQLException failure) throws SQLException {
         if (subscription == null && !closed) {
             subscription = cluster.observe(this::refresh);
             threads.execute(this::maintainConnections);
@@ -148,11 +184,13 @@ final class Router {
         try {
             while (!closed) {
                 long now = System.nanoTime();
-                if (now - deadline > 0 && (failure != null || draining() || targets.isEmpty())) {
+                // Without the agents' first answers, a wrong URL would go unnoticed if it also names the servers.
+                boolean ready = cluster.requireUsable() && !targets.isEmpty() && !mustWaitForDrain();
+                if (now - deadline > 0 && (failure != null || !ready)) {
                     throw timeout(failure);
                 } else if (targets.isEmpty()) {
                     throwRejection(start);
-                } else if ((ignoreDrain || !draining()) && now - earliest >= 0) {
+                } else if (ready && now - earliest >= 0) {
                     return targets.get(Math.floorMod(turn.getAndIncrement(), targets.size()));
                 }
                 wait(RECONNECT_MILLIS);
@@ -177,7 +215,8 @@ final class Router {
         });
         for (Map.Entry<String, SQLException> entry : rejections.entrySet()) {
             if (rejections.size() == monitors.size()
-                    || !standbys && servers.topology().agreedLeader().equals(Optional.of(entry.getKey()))) {
+                    || route.target() != Route.Target.SECONDARY
+                            && servers.topology().agreedLeader().equals(Optional.of(entry.getKey()))) {
                 SQLException cause = entry.getValue();
                 throw new SQLException(entry.getKey() + ": " + cause.getMessage(), cause.getSQLState(), cause);
             }
@@ -185,10 +224,14 @@ final class Router {
     }
 
     private SQLException timeout(@Nullable SQLException cause) {
-        StringBuilder text = new StringBuilder(standbys ? "no suitable standby" : "no primary");
+        StringBuilder text =
+                new StringBuilder(route.target() == Route.Target.SECONDARY ? "no suitable standby" : "no primary");
         text.append(" became available in time");
-        text.append(draining() ? "; a switchover is in progress" : "");
-        text.append(servers.topology().live() ? "" : "; no agent reports the cluster's members");
+        text.append(cluster.topology().draining() ? "; a switchover is in progress" : "");
+        text.append(
+                servers.topology().live()
+                        ? ""
+                        : "; no agent reports the cluster's members" + cluster.describeFailures());
         probes.forEach((address, probe) -> {
             SQLException failure = probe.failure();
             text.append("; ").append(address).append(": ");
@@ -211,7 +254,7 @@ final class Router {
             // The former leader has probably closed its sessions, and its next probe may be a second away.
             reportFailure();
         }
-        Set<String> addresses = new HashSet<>(hosts);
+        Set<String> addresses = new HashSet<>(route.servers());
         topology.view().members().forEach(member -> addresses.add(member.address()));
         addresses.addAll(topology.leaders());
         // In pause mode, a primary continues to run after its agent has left the cluster.
@@ -230,11 +273,22 @@ final class Router {
         Optional<String> primary = servers.primary();
         lastTimeline = primary.map(servers::timeline).orElse(lastTimeline);
         if (primary.isPresent() && !primary.equals(lastPrimary)) {
-            LOG.log(standbys ? Level.DEBUG : Level.INFO, "The primary is {0}", primary.get());
+            LOG.log(
+                    route.target() == Route.Target.PRIMARY ? Level.INFO : Level.DEBUG,
+                    "The primary is {0}",
+                    primary.get());
             lastPrimary = primary;
         }
-        targets = standbys ? servers.standbys(maxLagBytes) : primary.stream().toList();
-        announcesDrains = !standbys && topology.pushed();
+        List<String> standbys = servers.standbys(route.maxLagBytes());
+        targets = switch (route.target()) {
+            case PRIMARY -> primary.stream().toList();
+            case SECONDARY -> standbys;
+            // A standby's lag is unknown until its first probe after that of the primary.
+            case PREFER_SECONDARY ->
+                !standbys.isEmpty() || servers.awaitsLag(route.maxLagBytes())
+                        ? standbys
+                        : primary.stream().toList();
+        };
         notifyAll();
     }
 
@@ -244,11 +298,12 @@ final class Router {
             while (!closed) {
                 synchronized (this) {
                     if (seen.equals(servers)) {
-                        wait(draining() ? DRAIN_MILLIS : IDLE_MILLIS);
+                        wait(cluster.topology().draining() ? DRAIN_MILLIS : IDLE_MILLIS);
                     }
                     seen = servers;
                 }
-                connections.forEach(connection -> connection.maintain(this::execute));
+                sessions.forEach(session -> session.maintain(this::execute));
+                everySecond.run();
             }
         } catch (InterruptedException stopped) {
             Thread.currentThread().interrupt();
@@ -269,14 +324,14 @@ final class Router {
         }
         monitors.clear();
         threads.shutdownNow();
-        connections.forEach(LogicalConnection::abortSocket);
+        sessions.forEach(session -> session.abort(Session.End.LOST));
         notifyAll();
     }
 
     /** Probes one server over a connection of its own, which does not delay a drain. */
     private final class Monitor implements Runnable {
         private final String address;
-        private @Nullable Connection connection;
+        private Connector.@Nullable Link connection;
 
         Monitor(String address) {
             this.address = address;
@@ -324,7 +379,7 @@ final class Router {
                 if (connection == null) {
                     connection = connector.open(address, true);
                 }
-                return query(connection, start);
+                return query(connection.connection(), start);
             } catch (SQLException e) {
                 LOG.log(Level.DEBUG, "The probe of {0} failed: {1}", address, e.getMessage());
                 disconnect();
@@ -362,7 +417,7 @@ final class Router {
 
         private void disconnect() {
             if (connection != null) {
-                Session.close(connection);
+                connection.close();
                 connection = null;
             }
         }

@@ -96,7 +96,21 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
     }
 
     boolean isLostStandby(String address) {
-        return !probes.containsKey(address) || is(address, Role.DOWN);
+        return !probes.containsKey(address) || isDown(address);
+    }
+
+    /** A server that rejects a new connection, after a change of the password for example, is not down. */
+    boolean isDown(String address) {
+        Probe probe = probes.get(address);
+        return probe != null
+                && probe.role() == Role.DOWN
+                && (probe.failure() == null || !Connector.isRejection(probe.failure()));
+    }
+
+    boolean awaitsLag(long maxLagBytes) {
+        return maxLagBytes < Long.MAX_VALUE
+                && probes.values().stream()
+                        .anyMatch(probe -> probe.role() == Role.STANDBY && probe.lag() == Long.MAX_VALUE);
     }
 
     /** Returns the position that lag is measured against: that of the primary, or else the most advanced one. */

@@ -2,43 +2,93 @@ package org.pgregent.jdbc;
 
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
-import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.concurrent.locks.ReentrantLock;
+import org.jspecify.annotations.Nullable;
 import org.postgresql.core.BaseConnection;
 import org.postgresql.core.TransactionState;
 
-/** A physical connection to one server. The lock of its {@link LogicalConnection} guards all changes. */
+/**
+ * One connection to one server, for its whole life. This class decides when the session must end; {@link JdbcCalls}
+ * reports that to the application. Thread-safe.
+ */
 final class Session {
 
     /** The key of the advisory lock that a session holds to make the leader wait for it in a drain. */
-    static final String DRAIN_LOCK = "1919248229, 1";
+    private static final String DRAIN_LOCK = "1919248229, 1";
 
     private static final Logger LOG = System.getLogger(Session.class.getName());
 
+    /** Why a session has ended, if not by an error of its own. */
+    enum End {
+        CLOSED,
+        DRAINED,
+        LOST
+    }
+
+    /** The time from {@link SwitchoverGate#getConnection} until the connection is returned to its pool. */
+    static final class Loan {
+        private final Thread thread = Thread.currentThread();
+        private final long startNanos = System.nanoTime();
+    }
+
+    final Router router;
     final String address;
     final BaseConnection connection;
+    final boolean standby;
 
-    /** Whether the session holds the drain lock. */
-    volatile boolean locked;
+    /** When the postmaster started, in seconds since 1970. */
+    final double serverStart;
 
-    /** Whether the session was left open in a drain, so the server has probably terminated it. */
-    volatile boolean kept;
+    /** Held during each call that can use the socket, so that a drain closes the session only between two calls. */
+    final ReentrantLock lock = new ReentrantLock();
 
-    /** When the postmaster started, in seconds since 1970. {@link #isStandby} reads it. */
-    volatile double serverStart = Double.MAX_VALUE;
+    /** Whether the application has received an error about the end of the session. */
+    volatile boolean reported;
+
+    /** Whether the application uses objects of the PostgreSQL driver, whose calls do not take {@link #lock}. */
+    volatile boolean unwrapped;
+
+    /** When the running statement times out or was canceled, by {@link System#nanoTime}. */
+    volatile @Nullable Long statementDeadline;
+
+    private final Connector.Link link;
+    private final AtomicReference<@Nullable Loan> loan = new AtomicReference<>();
+    private final AtomicReference<@Nullable End> end = new AtomicReference<>();
+    private volatile boolean holdsDrainLock;
 
     /** The value of {@link Router#failures} when the session was last known to work. */
-    int checkedAt;
+    private int checkedAt;
 
-    Session(String address, BaseConnection connection, int checkedAt) {
+    Session(Router router, String address) throws SQLException {
+        this.router = router;
         this.address = address;
-        this.connection = connection;
-        this.checkedAt = checkedAt;
+        checkedAt = router.failures();
+        link = router.connector.open(address, false);
+        connection = link.connection();
+        try (ResultSet row = connection.execSQLQuery(
+                "select pg_catalog.pg_is_in_recovery(), extract(epoch from pg_catalog.pg_postmaster_start_time())")) {
+            row.next();
+            standby = row.getBoolean(1);
+            serverStart = row.getDouble(2);
+            updateDrainLock();
+            connection.setNetworkTimeout(Runnable::run, router.connector.networkTimeoutMillis());
+        } catch (SQLException | RuntimeException e) {
+            link.abort();
+            throw e;
+        }
     }
 
     boolean isClosed() {
         return connection.getQueryExecutor().isClosed();
+    }
+
+    @Nullable
+    End end() {
+        return end.get();
     }
 
     /** Returns whether the server last reported an open transaction. The result is kept after the session is closed. */
@@ -46,36 +96,126 @@ final class Session {
         return connection.getTransactionState() != TransactionState.IDLE;
     }
 
-    boolean isStandby() throws SQLException {
-        try (ResultSet row = connection.execSQLQuery(
-                "select pg_catalog.pg_is_in_recovery(), extract(epoch from pg_catalog.pg_postmaster_start_time())")) {
-            row.next();
-            serverStart = row.getDouble(2);
-            return row.getBoolean(1);
+    /** Marks the session as borrowed by this thread. Returns null if it is closed, or must not begin a transaction now. */
+    @Nullable
+    Loan lend() throws InterruptedException, SQLException {
+        lock.lockInterruptibly();
+        try {
+            int failures = router.failures();
+            if (router.mustLeave(this)) {
+                close(End.CLOSED);
+            } else if (checkedAt != failures && !isClosed() && !connection.isValid(router.connector.timeoutSeconds())) {
+                abort(End.LOST);
+            }
+            checkedAt = failures;
+            // A drain waits for a thread that has a connection, so that thread must not wait for the drain.
+            if (isClosed() || isDraining() && !router.cluster.anySession(Session::isLentToCurrentThread)) {
+                return null;
+            }
+            Loan next = new Loan();
+            loan.set(next);
+            return next;
+        } finally {
+            lock.unlock();
         }
     }
 
-    /** Takes or releases the drain lock, without beginning a transaction. */
-    void lock(boolean wanted) throws SQLException {
-        if (locked != wanted) {
-            String function = wanted ? "pg_advisory_lock_shared" : "pg_advisory_unlock_shared";
+    /** The pool may have lent the session again already. */
+    void takeBack(Loan returned) {
+        loan.compareAndSet(returned, null);
+    }
+
+    boolean isLent() {
+        return loan.get() != null && !standby && !isClosed();
+    }
+
+    private boolean isLentToCurrentThread() {
+        Loan current = loan.get();
+        return current != null && isLent() && current.thread.equals(Thread.currentThread());
+    }
+
+    boolean isDraining() {
+        return !standby && router.cluster.topology().draining();
+    }
+
+    /** While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. */
+    private boolean mustDrain() {
+        if (!isDraining() || inTransaction() || isClosed()) {
+            return false;
+        }
+        Loan current = loan.get();
+        return current == null
+                ? !router.cluster.anySession(Session::isLent)
+                : router.cluster.topology().hasDrainedForHalfItsTime(current.startNanos, System.nanoTime());
+    }
+
+    /** Called with the lock before each statement, so that no transaction begins on a session that must close. */
+    void closeIfDrained() {
+        if (mustDrain()) {
+            close(End.DRAINED);
+        }
+    }
+
+    /** Ends the session if necessary. Does not block: work that needs the server runs on the executor. */
+    void maintain(Executor executor) {
+        Long deadline = statementDeadline;
+        if (isClosed()) {
+            router.remove(this);
+        } else if (router.isLost(this)
+                || deadline != null && System.nanoTime() - deadline > 0 && router.isDown(address)) {
+            executor.execute(() -> abort(End.LOST));
+        } else if (!lock.isLocked() && (mustDrain() || needsDrainLockUpdate())) {
+            executor.execute(this::maintainIdle);
+        }
+    }
+
+    private boolean needsDrainLockUpdate() {
+        return holdsDrainLock != wantsDrainLock() && !unwrapped && !inTransaction();
+    }
+
+    private void maintainIdle() {
+        if (!lock.tryLock()) {
+            return;
+        }
+        try {
+            if (mustDrain() && !(unwrapped && router.isBusy(this))) {
+                closeIfDrained();
+            } else if (needsDrainLockUpdate() && !isClosed()) {
+                updateDrainLock();
+            }
+        } catch (SQLException e) {
+            LOG.log(Level.DEBUG, "The idle connection to " + address + " was lost", e);
+            abort(End.LOST);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    /** A client that would not hear of a drain must not make the leader wait. */
+    private boolean wantsDrainLock() {
+        return !standby && router.cluster.topology().pushed();
+    }
+
+    private void updateDrainLock() throws SQLException {
+        if (holdsDrainLock != wantsDrainLock()) {
+            String function = holdsDrainLock ? "pg_advisory_unlock_shared" : "pg_advisory_lock_shared";
             connection
                     .execSQLQuery("select pg_catalog." + function + "(" + DRAIN_LOCK + ")")
                     .close();
-            locked = wanted;
+            holdsDrainLock = !holdsDrainLock;
         }
     }
 
-    /** Closes the socket, which fails any call in progress. Any thread may call this. */
-    void abort() {
-        connection.getQueryExecutor().abort();
+    void close(End why) {
+        end.compareAndSet(null, why);
+        router.remove(this);
+        link.close();
     }
 
-    static void close(Connection connection) {
-        try {
-            connection.close();
-        } catch (SQLException e) {
-            LOG.log(Level.DEBUG, "A connection did not close cleanly", e);
-        }
+    /** Closes the socket, which fails any call in progress. */
+    void abort(End why) {
+        end.compareAndSet(null, why);
+        router.remove(this);
+        link.abort();
     }
 }

@@ -79,6 +79,20 @@ record Topology(Map<URI, Report> reports, Report view, String lastLeader, Option
         return drainStart.isPresent() && now - drainStart.getAsLong() < DRAIN_MAX.toNanos();
     }
 
+    boolean draining() {
+        return drainStart.isPresent() && draining(System.nanoTime());
+    }
+
+    /** Returns whether half the drain's timeout has passed since it began, and since the given time. */
+    boolean hasDrainedForHalfItsTime(long since, long now) {
+        long timeout = reports.values().stream()
+                .filter(Report::draining)
+                .mapToLong(report -> report.drainTimeout().toNanos())
+                .max()
+                .orElse(0);
+        return draining(now) && Math.min(now - drainStart.getAsLong(), now - since) > timeout / 2;
+    }
+
     /** Returns whether a drain would be announced. */
     boolean pushed() {
         return reports.values().stream().anyMatch(Report::pushed);

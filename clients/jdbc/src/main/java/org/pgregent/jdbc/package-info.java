@@ -1,6 +1,7 @@
 /**
- * A client library for clusters that pgregent or Patroni manages. {@link org.pgregent.jdbc.Cluster} tracks the members,
- * and {@link org.pgregent.jdbc.RegentDataSource} provides connections that follow the primary or the standbys.
+ * A client library for clusters that pgregent or Patroni manages. {@link org.pgregent.jdbc.Driver} connects to the primary or
+ * the standbys, {@link org.pgregent.jdbc.SwitchoverGate} lets a pool pass a switchover without errors, and
+ * {@link org.pgregent.jdbc.Cluster} tracks the members.
  */
 @NullMarked
 package org.pgregent.jdbc;

@@ -17,7 +17,6 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Properties;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AfterEach;
@@ -162,8 +161,7 @@ class ClusterTest {
                             .members())
                     .isEmpty();
 
-            Properties settings = new Properties();
-            settings.putAll(Map.of("user", "app", "password", "secret", "sslmode", "verify-full"));
+            Map<String, String> settings = Map.of("user", "app", "password", "secret", "sslmode", "verify-full");
             assertThatThrownBy(() -> new Connector("app", settings).open(host + ":1", false))
                     .isInstanceOf(SQLException.class);
             attacker.setSoTimeout(1);

@@ -1,6 +1,7 @@
 package org.pgregent.jdbc;
 
 import java.net.URI;
+import java.time.Duration;
 import java.util.Set;
 import java.util.stream.Stream;
 
@@ -27,6 +28,7 @@ final class Reports {
                         .toList(),
                 Set.of("c:1"),
                 draining,
+                Duration.ofSeconds(2),
                 true);
     }
 }

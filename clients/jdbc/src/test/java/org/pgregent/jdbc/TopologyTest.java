@@ -7,6 +7,7 @@ import static org.pgregent.jdbc.Reports.draining;
 import static org.pgregent.jdbc.Reports.leader;
 
 import java.net.URI;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
@@ -81,7 +82,7 @@ class TopologyTest {
     void anAgentThatLosesTheDcsDoesNotEndTheDrain() {
         report(A, draining("a"));
         report(B, draining("a"));
-        report(B, new Report(List.of(), Set.of(), false, true));
+        report(B, new Report(List.of(), Set.of(), false, Duration.ZERO, true));
         report(B, leader("a"));
         assertThat(topology.draining(0)).isTrue();
         report(A, leader("b"));

@@ -25,6 +25,7 @@ import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.launcher.scratch.LocalProcesses;
 import org.pgregent.launcher.scratch.Scratch;
 
@@ -37,6 +38,14 @@ final class ClusterProcess {
     static final String DONE = "pgregent done: ";
     static final String FAILED = "pgregent failed: ";
 
+    /** The prefix of the system properties with PostgreSQL's parameters. */
+    static final String PARAMETER = "pgregent.parameter.";
+
+    static final String BIN_DIR = "pgregent.postgres";
+
+    /** Each node has PostgreSQL's port and the REST port that others use, and the two on which they really listen. */
+    static final int PORTS_PER_NODE = 4;
+
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final String KEYS = "/service/test/";
     private static final MemoryDcsServer DCS = new MemoryDcsServer(System::nanoTime);
@@ -46,9 +55,10 @@ final class ClusterProcess {
     private final List<Integer> ports;
     private final String password;
     private final Map<String, PgRegent> agents = new TreeMap<>();
+    private final Map<String, List<TcpProxy>> proxies = new TreeMap<>();
 
-    /** Connects the agents to the DCS in this JVM. It is public only for {@link java.util.ServiceLoader}. */
-    public static final class Provider implements DcsProvider {
+    /** Connects the agents to the DCS in this JVM. */
+    private static final class Provider implements DcsProvider {
         @Override
         public String name() {
             return "junit";
@@ -73,7 +83,7 @@ final class ClusterProcess {
         this.password = password;
     }
 
-    /** Takes the directory, then the PostgreSQL port and the REST port of each node. */
+    /** Takes the directory, then the ports of each node. */
     public static void main(String[] arguments) throws IOException, InterruptedException {
         PrintStream replies = System.out;
         System.setOut(System.err);
@@ -100,27 +110,70 @@ final class ClusterProcess {
     private String answer(String request) {
         List<String> words = List.of(request.split(" "));
         try {
-            if (words.get(0).equals("kill")) {
-                awaitPrimary();
-                kill(words.get(1));
-                return DONE;
-            }
-            for (int i = 0; words.get(0).equals("start") && i < ports.size() / 2; i++) {
-                String name = "n" + (i + 1);
-                if (!agents.containsKey(name) && (words.size() == 1 || words.contains(name))) {
-                    agents.put(name, start(name, ports.get(2 * i), ports.get(2 * i + 1)));
+            switch (words.get(0)) {
+                case "kill", "lose" -> {
+                    awaitPrimary();
+                    if (words.get(0).equals("lose")) {
+                        proxiesOf(words.get(1)).forEach(TcpProxy::blackHole);
+                        proxiesOf(words.get(1)).forEach(TcpProxy::silenceOpenConnections);
+                    }
+                    kill(words.get(1));
+                }
+                case "freeze" -> proxiesOf(words.get(1)).forEach(TcpProxy::blackHole);
+                case "thaw" -> thaw(words.get(1));
+                default -> {
+                    for (int i = 0; words.get(0).equals("start") && i < ports.size() / PORTS_PER_NODE; i++) {
+                        String name = "n" + (i + 1);
+                        if (words.size() == 1 || words.contains(name)) {
+                            ensureRunning(name, ports.subList(PORTS_PER_NODE * i, PORTS_PER_NODE * (i + 1)));
+                        }
+                    }
+                    return DONE + awaitPrimary();
                 }
             }
-            return DONE + awaitPrimary();
+            return DONE;
         } catch (IOException | PgRegentException | InterruptedException | RuntimeException e) {
             return FAILED + e.toString().replace('\n', ' ');
         }
     }
 
-    private PgRegent start(String name, int postgresPort, int restPort) throws PgRegentException, InterruptedException {
-        Map<String, Object> dynamic =
-                Map.of("loop_wait", 1, "synchronous_mode", "quorum", "postgresql", Map.of("use_pg_rewind", true));
+    private List<TcpProxy> proxiesOf(String name) {
+        return proxies.getOrDefault(name, List.of());
+    }
+
+    private void thaw(String name) throws IOException {
+        for (TcpProxy proxy : proxiesOf(name)) {
+            proxy.restore();
+        }
+    }
+
+    private void ensureRunning(String name, List<Integer> own)
+            throws IOException, PgRegentException, InterruptedException {
+        if (!proxies.containsKey(name)) {
+            proxies.put(name, List.of(new TcpProxy(own.get(0), own.get(2)), new TcpProxy(own.get(1), own.get(3))));
+        }
+        thaw(name);
+        if (!agents.containsKey(name)) {
+            agents.put(name, start(name, own));
+        }
+    }
+
+    private PgRegent start(String name, List<Integer> own) throws PgRegentException, InterruptedException {
+        Map<String, String> parameters = new TreeMap<>();
+        System.getProperties().stringPropertyNames().stream()
+                .filter(property -> property.startsWith(PARAMETER))
+                .forEach(property ->
+                        parameters.put(property.substring(PARAMETER.length()), System.getProperty(property)));
+        // Some parameters, such as max_connections, count only in the dynamic configuration.
+        Map<String, Object> dynamic = Map.of(
+                "loop_wait",
+                1,
+                "synchronous_mode",
+                "quorum",
+                "postgresql",
+                Map.of("use_pg_rewind", true, "parameters", parameters));
         return PgRegent.builder("test", name)
+                .dcs(new Provider())
                 .settings(Map.of(
                         "junit", Map.of("enabled", true),
                         "watchdog", Map.of("mode", "off"),
@@ -133,8 +186,8 @@ final class ClusterProcess {
                                                         .resolve(name + ".pgpass")
                                                         .toString(),
                                         "basebackup", List.of("no-sync", Map.of("checkpoint", "fast")))))
-                .restApi("127.0.0.1", restPort)
-                .postgres("127.0.0.1", postgresPort)
+                .restApi("127.0.0.1", own.get(3))
+                .postgres("127.0.0.1", own.get(2))
                 .dataDirectory(directory.resolve(name))
                 .superuser("postgres", password)
                 .replicationUser("replicator", password)
@@ -144,6 +197,17 @@ final class ClusterProcess {
                 .parameter("dynamic_shared_memory_type", "mmap")
                 .parameter("shared_buffers", "16MB")
                 .parameter("unix_socket_directories", directory.toString())
+                .settings(Map.of(
+                        "restapi",
+                        Map.of("connect_address", "127.0.0.1:" + own.get(1)),
+                        "postgresql",
+                        Map.of(
+                                "connect_address",
+                                "127.0.0.1:" + own.get(0),
+                                "bin_dir",
+                                System.getProperty(BIN_DIR),
+                                "parameters",
+                                parameters)))
                 .start();
     }
 

@@ -12,8 +12,11 @@ import java.nio.file.attribute.UserPrincipal;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.UUID;
+import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import javax.sql.DataSource;
@@ -22,8 +25,10 @@ import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.scratch.Scratch;
 import org.pgregent.launcher.security.AsUser;
 
@@ -54,6 +59,8 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
     private static final int LOG_LINES = 40;
 
     private final int size;
+    private final Map<String, String> parameters = new TreeMap<>();
+    private Optional<Path> binDir = Optional.empty();
     private final String password = UUID.randomUUID().toString();
     private Optional<Running> running = Optional.empty();
 
@@ -66,7 +73,7 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
             BufferedReader replies,
             List<Node> nodes,
             Cluster cluster,
-            RegentDataSource dataSource) {}
+            SwitchoverGate dataSource) {}
 
     /**
      * One PostgreSQL server with its agent.
@@ -81,9 +88,11 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
     public final class Node {
         private final String name;
         private final int port;
+        private final int restPort;
 
-        private Node(String name, int port) {
+        private Node(String name, int port, int restPort) {
             this.name = name;
+            this.restPort = restPort;
             this.port = port;
         }
 
@@ -102,7 +111,25 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
             request("kill " + name);
         }
 
-        /** Starts a killed node again, and returns when it has rejoined the cluster. */
+        /**
+         * Removes the node as if its machine had lost power: its connections are not closed, and get no more answers. Its lease
+         * ends at once. Connections that were open stay silent after {@link #start} too.
+         */
+        public void loseMachine() {
+            request("lose " + name);
+        }
+
+        /** Holds back all traffic of PostgreSQL and the REST API until {@link #thaw}. The node keeps its lease, so there is no failover. */
+        public void freeze() {
+            request("freeze " + name);
+        }
+
+        /** Delivers the traffic that {@link #freeze} has held back. */
+        public void thaw() {
+            request("thaw " + name);
+        }
+
+        /** Starts a killed or lost node again, and returns when it has rejoined the cluster. */
         public void start() {
             request("start " + name);
         }
@@ -125,7 +152,50 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         return new RegentCluster(count);
     }
 
-    /** Returns a data source that follows the primary. It connects to the database postgres as the superuser. */
+    /**
+     * Selects a major version of PostgreSQL that is installed where the Debian or RPM packages put it. The default is the newest.
+     *
+     * @throws IllegalArgumentException if it is not installed
+     */
+    public RegentCluster postgres(int major) {
+        return postgres(Stream.of("/usr/lib/postgresql/" + major + "/bin", "/usr/pgsql-" + major + "/bin")
+                .map(Path::of)
+                .filter(Files::isDirectory)
+                .findFirst()
+                .orElseThrow(() -> new IllegalArgumentException(
+                        "PostgreSQL " + major + " is not installed: install the package postgresql-" + major
+                                + ", or pass its bin directory")));
+    }
+
+    /** Selects the directory with PostgreSQL's programs. */
+    public RegentCluster postgres(Path binDirectory) {
+        requireNotRunning();
+        binDir = Optional.of(binDirectory.toAbsolutePath());
+        return this;
+    }
+
+    /** Sets a server parameter on all nodes. */
+    public RegentCluster parameter(String name, String value) {
+        requireNotRunning();
+        parameters.put(name, value);
+        return this;
+    }
+
+    private void requireNotRunning() {
+        if (running.isPresent()) {
+            throw new IllegalStateException(
+                    "the cluster is already running: change its settings where its field is declared");
+        }
+    }
+
+    /** Returns the URL of a database for pgregent's driver, without credentials. */
+    public String jdbcUrl(String database) {
+        return members().stream()
+                .map(node -> "127.0.0.1:" + node.restPort)
+                .collect(Collectors.joining(",", "jdbc:pgregent://", "/" + database));
+    }
+
+    /** Returns a data source that follows the primary, behind a {@link SwitchoverGate}. It connects to the database postgres as the superuser. */
     public DataSource dataSource() {
         return running().dataSource();
     }
@@ -197,7 +267,7 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         if (running.isPresent() && running().owner().equals(context.getUniqueId())) {
             Running old = running();
             running = Optional.empty();
-            old.dataSource().close();
+
             old.cluster().close();
             // At the end of its input, the process kills the servers and deletes the directory.
             old.requests().close();
@@ -227,7 +297,7 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
                                                 "PostgreSQL refuses to run as root: create the user postgres, or run the tests as another user")))
                 : Optional.empty();
         Path directory = Files.createTempDirectory("pgregent-junit-").toRealPath();
-        List<Integer> ports = Scratch.freePorts(2 * size);
+        List<Integer> ports = Scratch.freePorts(ClusterProcess.PORTS_PER_NODE * size);
         String classPath = System.getProperty("java.class.path");
         List<String> java = new ArrayList<>(List.of(
                 // The process opens its own log, because root must not follow a link in that user's directory.
@@ -238,6 +308,9 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
                 Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:+UseSerialGC",
                 "-XX:TieredStopAtLevel=1",
+                "-D" + ClusterProcess.BIN_DIR + "=" + binDir.orElseGet(TestedPostgres::binDir)));
+        parameters.forEach((name, value) -> java.add("-D" + ClusterProcess.PARAMETER + name + "=" + value));
+        java.addAll(List.of(
                 "-cp",
                 user.isPresent() ? copyClassPath(classPath, directory, user.get()) : classPath,
                 ClusterProcess.class.getName(),
@@ -250,23 +323,26 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
                 new ProcessBuilder(command).directory(new File("/")).redirectError(ProcessBuilder.Redirect.DISCARD);
         AsUser.stripSecrets(builder.environment());
         Process process = builder.start();
-        Cluster cluster = Cluster.connect(IntStream.range(0, size)
-                .mapToObj(i -> "http://127.0.0.1:" + ports.get(2 * i + 1))
-                .toArray(String[]::new));
+        List<Node> nodes = IntStream.range(0, size)
+                .mapToObj(i -> new Node(
+                        "n" + (i + 1),
+                        ports.get(ClusterProcess.PORTS_PER_NODE * i),
+                        ports.get(ClusterProcess.PORTS_PER_NODE * i + 1)))
+                .toList();
+        Cluster cluster = Cluster.connect(
+                nodes.stream().map(node -> "http://127.0.0.1:" + node.restPort).toArray(String[]::new));
         running = Optional.of(new Running(
                 context.getUniqueId(),
                 directory,
                 process,
                 process.outputWriter(StandardCharsets.UTF_8),
                 process.inputReader(StandardCharsets.UTF_8),
-                IntStream.range(0, size)
-                        .mapToObj(i -> new Node("n" + (i + 1), ports.get(2 * i)))
-                        .toList(),
+                nodes,
                 cluster,
-                RegentDataSource.primary(cluster)
+                new SwitchoverGate(RegentDataSource.primary(cluster)
                         .database("postgres")
                         .credentials("postgres", password)
-                        .build()));
+                        .build())));
         running().requests().write(password + "\n");
         request("start");
         cluster.awaitPrimary(TIMEOUT);

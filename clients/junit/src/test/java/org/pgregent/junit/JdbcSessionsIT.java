@@ -3,405 +3,459 @@ package org.pgregent.junit;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
-import java.io.ByteArrayInputStream;
+import java.io.IOException;
+import java.io.StringReader;
+import java.sql.CallableStatement;
 import java.sql.Connection;
+import java.sql.DriverManager;
 import java.sql.PreparedStatement;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.sql.Statement;
-import java.sql.Timestamp;
+import java.sql.Types;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 import javax.sql.DataSource;
+import org.apache.commons.dbcp2.BasicDataSource;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.jdbc.Cluster;
+import org.pgregent.jdbc.ClusterEvent;
 import org.pgregent.jdbc.ClusterException;
 import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 import org.postgresql.PGConnection;
-import org.postgresql.core.BaseConnection;
-import org.postgresql.jdbc.PgStatement;
-import org.postgresql.util.PGobject;
 
-/** Tests what a connection of the JDBC library keeps and reports when it loses its session. */
+/** Tests how a session of the JDBC library ends, with and without a pool and a gate. */
 @Tag("clients")
 @Timeout(600)
 @SuppressWarnings("try")
 class JdbcSessionsIT {
 
-    private static final String PORT = "SELECT inet_server_port()";
-    private static final String DRAIN_LOCKS = "SELECT count(*) FROM pg_locks WHERE classid = 1919248229";
+    private static final String WHO = "SELECT current_user || ' ' || current_setting('app.tenant', true)";
+    private static final String PID = "SELECT pg_backend_pid()";
+    private static final Duration WAIT = Duration.ofMinutes(3);
 
     @RegisterExtension
     static RegentCluster pg = RegentCluster.nodes(2);
 
     @BeforeAll
     static void createUser() throws SQLException {
-        try (Connection superuser = pg.dataSource().getConnection()) {
-            query(superuser, "CREATE USER app PASSWORD 'secret'; CREATE ROLE reader ROLE app");
-            query(superuser, "CREATE DATABASE app OWNER app");
+        asSuperuser("CREATE USER app PASSWORD 'secret'; CREATE ROLE tenant ROLE app");
+        asSuperuser("CREATE DATABASE app OWNER app");
+        try (Connection connection = connect("")) {
+            query(connection, """
+                CREATE FUNCTION enter(name text) RETURNS text LANGUAGE sql
+                    AS $$ SELECT set_config('role', 'tenant', false) || set_config('app.tenant', name, false) $$;
+                CREATE FUNCTION twice(n int, OUT result int) LANGUAGE sql AS 'SELECT 2 * n';
+                CREATE TABLE notes (text text);
+                GRANT ALL ON notes TO tenant""");
         }
     }
 
-    private static DataSource asApp(String password) {
-        return RegentDataSource.primary(pg.cluster())
-                .database("app")
-                .credentials("app", password)
-                .maxWait(Duration.ofMinutes(3))
-                .build();
+    private static String url(String parameters) {
+        return pg.jdbcUrl("app") + "?loginTimeout=180&" + parameters;
+    }
+
+    private static Connection connect(String parameters) throws SQLException {
+        return DriverManager.getConnection(url(parameters), "app", "secret");
+    }
+
+    private static HikariDataSource hikari(int size) {
+        HikariDataSource pool = new HikariDataSource();
+        pool.setJdbcUrl(url(""));
+        pool.setUsername("app");
+        pool.setPassword("secret");
+        pool.setMaximumPoolSize(size);
+        pool.setConnectionTimeout(WAIT.toMillis());
+        pool.setConnectionInitSql("SELECT enter('b')");
+        return pool;
+    }
+
+    private static SwitchoverGate gate(String kind) {
+        if (kind.equals("HikariCP")) {
+            return new SwitchoverGate(hikari(8));
+        }
+        BasicDataSource pool = new BasicDataSource();
+        pool.setUrl(url(""));
+        pool.setUsername("app");
+        pool.setPassword("secret");
+        pool.setConnectionInitSqls(List.of("SELECT enter('b')"));
+        return new SwitchoverGate(pool);
     }
 
     private static String query(Connection connection, String sql) throws SQLException {
         try (Statement statement = connection.createStatement()) {
-            return statement.execute(sql) ? first(statement.getResultSet()) : "";
+            if (!statement.execute(sql)) {
+                return "";
+            }
+            ResultSet rows = statement.getResultSet();
+            return rows.next() ? rows.getString(1) : "";
         }
     }
 
-    private static String first(ResultSet rows) throws SQLException {
-        assertThat(rows.next()).isTrue();
-        return rows.getString(1);
+    private static String query(DataSource source, String sql) throws SQLException {
+        try (Connection connection = source.getConnection()) {
+            return query(connection, sql);
+        }
+    }
+
+    private static String asSuperuser(String sql) throws SQLException {
+        return query(pg.dataSource(), sql);
+    }
+
+    private static void terminate(String pid) throws SQLException {
+        asSuperuser("SELECT pg_terminate_backend(" + pid + ")");
+        awaitTrue("SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = " + pid + ")");
+    }
+
+    private static void awaitTrue(String sql) throws SQLException {
+        while (!asSuperuser(sql).equals("t")) {
+            asSuperuser("SELECT pg_sleep(0.05)");
+        }
     }
 
     private static void assertFails(String state, String text, ThrowingCallable call) {
         assertThatThrownBy(call)
                 .isInstanceOfSatisfying(
-                        SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo(state))
+                        SQLException.class,
+                        e -> assertThat(e.getSQLState()).as(e.toString()).isEqualTo(state))
                 .hasMessageContaining(text);
     }
 
-    private static void terminate(Connection connection) throws SQLException {
-        int pid = connection.unwrap(PGConnection.class).getBackendPID();
-        try (Connection superuser = pg.dataSource().getConnection()) {
-            assertThat(query(superuser, "SELECT pg_terminate_backend(" + pid + ", 180000)"))
-                    .isEqualTo("t");
-        }
+    private static <T> FutureTask<T> inBackground(Callable<T> work) {
+        FutureTask<T> task = new FutureTask<>(work);
+        new Thread(task).start();
+        return task;
     }
 
-    /** Closes the socket, as the data source does when a server is lost. */
-    private static void abortSocket(Connection connection) throws SQLException {
-        connection.unwrap(BaseConnection.class).getQueryExecutor().abort();
+    private static void assertEndsWith(String state, FutureTask<?> task) {
+        assertThat(task)
+                .failsWithin(WAIT)
+                .withThrowableThat()
+                .havingCause()
+                .isInstanceOfSatisfying(
+                        SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo(state));
     }
 
-    /** Opens a connection after the event streams have been established, so that it takes part in drains. */
-    private static Connection cooperating(DataSource source) throws Exception {
-        Connection connection = source.getConnection();
-        while (query(connection, DRAIN_LOCKS + " AND pid = pg_backend_pid()").equals("0")) {
-            Thread.sleep(100);
-        }
-        return connection;
-    }
-
-    @Test
-    void settingsAndStatementsMoveWithTheConnection() throws Exception {
-        try (Connection connection = cooperating(asApp("secret"));
-                PreparedStatement select = connection.prepareStatement("SELECT ?::int + 1");
-                PreparedStatement batch = connection.prepareStatement("INSERT INTO public.moved (time) VALUES (?)");
-                PreparedStatement stream = connection.prepareStatement("INSERT INTO public.moved (data) VALUES (?)")) {
-            query(connection, "CREATE TABLE moved (time timestamp, data bytea); GRANT ALL ON moved TO reader");
-            query(connection, "SET work_mem = '7MB'; SET app.tenant = 'blue'; SET ROLE reader");
-            query(connection, "DO 'BEGIN SET lock_timeout = 9000; END'");
-            connection.setSchema("pg_catalog");
-            connection.setClientInfo("ApplicationName", "billing");
-            connection.setTransactionIsolation(Connection.TRANSACTION_REPEATABLE_READ);
-            connection.setNetworkTimeout(Runnable::run, 123_000);
-            select.setInt(1, 41);
-            assertThat(first(select.executeQuery())).isEqualTo("42");
-            Timestamp reused = new Timestamp(0);
-            for (int i = 0; i < 2; i++) {
-                reused.setTime(i * 1000L);
-                batch.setTimestamp(1, reused);
-                batch.addBatch();
-            }
-            stream.setBinaryStream(1, new ByteArrayInputStream(new byte[1]));
-            stream.addBatch();
-            connection.setAutoCommit(false);
-
-            RegentCluster.Node next = pg.switchover();
-
-            assertFails("40001", "cannot be set again", stream::executeBatch);
-            assertThat(first(select.executeQuery())).isEqualTo("42");
-            assertThat(batch.executeBatch()).containsExactly(1, 1);
-            assertThat(query(connection, "SELECT count(DISTINCT time) FROM public.moved"))
-                    .isEqualTo("2");
-            assertThat(next.jdbcUrl()).contains(":" + query(connection, PORT) + "/");
-            assertThat(query(connection, """
-                    SELECT string_agg(current_setting(name), ' ') FROM unnest('{work_mem, app.tenant, role,
-                        lock_timeout, search_path, application_name, transaction_isolation}'::text[]) name
-                    """)).isEqualTo("7MB blue reader 9s pg_catalog billing repeatable read");
-            assertThat(connection.unwrap(BaseConnection.class).getNetworkTimeout())
-                    .isEqualTo(123_000);
-            connection.rollback();
-            assertThat(query(connection, "SELECT count(*) FROM public.moved")).isEqualTo("0");
-        }
-    }
-
-    @Test
-    void theReadOnlyFlagMovesIfTheDriverSetsItForTheSession() throws Exception {
-        try (RegentDataSource source = RegentDataSource.primary(pg.cluster())
-                        .database("app")
-                        .credentials("app", "secret")
-                        .property("readOnlyMode", "always")
-                        .build();
-                Connection connection = source.getConnection()) {
-            for (boolean readOnly : List.of(true, false)) {
-                connection.setReadOnly(readOnly);
-                query(connection, "SET work_mem = '7MB'");
-                connection.setReadOnly(!readOnly);
-                abortSocket(connection);
-                assertThat(query(connection, "SHOW transaction_read_only")).isEqualTo(readOnly ? "off" : "on");
-            }
-        }
-    }
-
-    @Test
-    void aBatchIsNotMovedWithValuesThatTheApplicationHasOverwritten() throws Exception {
-        int[] buffer = {1};
-        PGobject vector = new PGobject() {
-            private static final long serialVersionUID = 1;
-
-            @Override
-            public String getValue() {
-                return "{" + buffer[0] + "}";
-            }
-        };
-        vector.setType("_int4");
-        try (Connection connection = asApp("secret").getConnection();
-                PreparedStatement batch = connection.prepareStatement("INSERT INTO vectors VALUES (?)")) {
-            query(connection, "CREATE TABLE vectors (value int[])");
-            batch.setObject(1, vector);
-            batch.addBatch();
-            buffer[0] = 2;
-            abortSocket(connection);
-            assertFails("40001", "cannot be set again", batch::executeBatch);
-        }
-    }
-
-    @Test
-    void stateThatCannotMoveFailsItsConnection() throws Exception {
-        DataSource source = asApp("secret");
-        List<List<String>> cases = List.of(
-                List.of("CREATE TEMP TABLE scratch (i int)", "temporary objects"),
-                List.of("SELECT hidden_lock()", "an advisory lock"),
-                List.of("DECLARE rows CURSOR WITH HOLD FOR SELECT 1", "a cursor WITH HOLD"),
-                List.of("PREPARE one AS SELECT 1", "PREPARE"),
-                List.of("SELECT set_config('app.' || 'user', 'x', false)", "set_config"),
-                List.of("LISTEN news", "LISTEN"));
-        Connection clean = cooperating(source);
-        query(clean, "CREATE FUNCTION hidden_lock() RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_lock(1)'");
-        query(clean, "CREATE TEMP TABLE dropped (i int)");
-        query(clean, "DROP TABLE dropped");
-        List<Connection> connections = new ArrayList<>();
-        for (List<String> example : cases) {
-            connections.add(cooperating(source));
-            query(connections.get(connections.size() - 1), example.get(0));
-        }
-
-        pg.switchover();
-
-        assertThat(query(clean, "SELECT 1")).isEqualTo("1");
-        for (int i = 0; i < cases.size(); i++) {
-            Connection connection = connections.get(i);
-            assertFails("08003", cases.get(i).get(1), () -> query(connection, "SELECT 1"));
-            assertThat(connection.isClosed()).isTrue();
-        }
-    }
-
-    @Test
-    void stateIsNotDroppedSilentlyWhileAStatementWaitsForTheNextPrimary() throws Exception {
-        try (Connection connection = cooperating(asApp("secret"))) {
-            query(connection, "SELECT pg_advisory_lock(7)");
-            String port = query(connection, PORT);
-            FutureTask<?> switchover = new FutureTask<>(pg::switchover);
-            new Thread(switchover).start();
-            assertFails("08003", "an advisory lock", () -> {
-                while (query(connection, PORT).equals(port)) {
-                    Thread.sleep(5);
+    /** Each borrower leaves state that no library could copy, and borrows a second connection within its transaction. */
+    @ParameterizedTest
+    @ValueSource(strings = {"HikariCP", "DBCP"})
+    void aSwitchoverFailsNothingBehindTheGateAndThePoolInitializesEverySession(String kind) throws Exception {
+        try (SwitchoverGate gate = gate(kind)) {
+            AtomicBoolean stop = new AtomicBoolean();
+            query(gate, "SELECT 1");
+            List<FutureTask<Integer>> writers = Stream.generate(() -> inBackground(() -> {
+                        int count = 0;
+                        for (; !stop.get(); count++) {
+                            borrowAndWrite(gate, kind);
+                            Thread.sleep(10);
+                        }
+                        borrowAndWrite(gate, kind);
+                        return count + 1;
+                    }))
+                    .limit(3)
+                    .toList();
+            try {
+                for (int round = 0; round < 3; round++) {
+                    pg.switchover();
                 }
-            });
+            } finally {
+                stop.set(true);
+            }
+            int total = 0;
+            for (FutureTask<Integer> writer : writers) {
+                total += writer.get();
+            }
+            assertThat(query(gate, "SELECT count(*) FROM notes WHERE text = '" + kind + "'"))
+                    .isEqualTo(Integer.toString(total));
+        }
+    }
+
+    private static void borrowAndWrite(DataSource gate, String text) throws SQLException {
+        try (Connection outer = gate.getConnection();
+                PreparedStatement set = outer.prepareStatement("SELECT set_config(?, ?, ?)");
+                CallableStatement call = outer.prepareCall("{call twice(?, ?)}")) {
+            outer.setAutoCommit(false);
+            set.setString(1, "app.user");
+            set.setString(2, "ann");
+            set.setBoolean(3, false);
+            set.execute();
+            query(outer, "CREATE TEMP TABLE IF NOT EXISTS leftover (); INSERT INTO notes VALUES ('" + text + "')");
+            call.setInt(1, 21);
+            call.registerOutParameter(2, Types.INTEGER);
+            call.execute();
+            assertThat(call.getInt(2)).isEqualTo(42);
+            assertThat(query(gate, WHO)).isEqualTo("tenant b");
+            assertThat(query(outer, WHO)).isEqualTo("tenant b");
+            outer.commit();
+        }
+    }
+
+    @Test
+    void aTerminatedSessionIsNeverReplacedAndFailsOnlyItsOwnBorrower() throws Exception {
+        try (HikariDataSource pool = hikari(1)) {
+            for (DataSource source : List.of(pool, new SwitchoverGate(pool))) {
+                assertFails("57P01", "administrator command", () -> {
+                    try (Connection connection = source.getConnection()) {
+                        query(connection, "BEGIN");
+                        terminate(query(connection, PID));
+                        query(connection, WHO);
+                    }
+                });
+                for (int i = 0; i < 50; i++) {
+                    assertThat(query(source, WHO)).isEqualTo("tenant b");
+                }
+            }
+        }
+    }
+
+    @Test
+    void theTimeoutsOfTheServerAndTheNetworkKeepTheirErrors() throws Exception {
+        try (Connection idle = connect("");
+                Connection slow = connect("socketTimeout=1")) {
+            idle.setAutoCommit(false);
+            String pid = query(idle, PID);
+            query(idle, "SET idle_in_transaction_session_timeout = 100");
+            awaitTrue("SELECT NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = " + pid + ")");
+            assertFails("25P03", "idle-in-transaction", idle::commit);
+            assertThat(idle.isClosed()).isTrue();
+
+            slow.setAutoCommit(false);
+            assertFails("08006", "I/O error", () -> query(slow, "SELECT pg_sleep(5)"));
+            assertFails("08003", "session has ended", () -> query(slow, "SELECT 1"));
+        }
+    }
+
+    @Test
+    void aLostMachineEndsEveryCallWithTheOutcomeOfItsTransaction() throws Exception {
+        Map<String, Connection> connections = new TreeMap<>();
+        for (String name : List.of("statement", "commit", "readOnly", "sqlCommit", "large", "cursor", "open")) {
+            Connection connection = connect("");
+            connection.setReadOnly(name.equals("readOnly"));
+            connection.setAutoCommit(false);
+            query(connection, "SELECT 1");
+            connections.put(name, connection);
+        }
+        Statement cursor = connections.get("cursor").createStatement();
+        cursor.setFetchSize(1);
+        ResultSet rows = cursor.executeQuery("SELECT generate_series(1, 9)");
+        Connection automatic = connect("");
+        Connection idle = connect("");
+        RegentCluster.Node old = pg.primary();
+        old.freeze();
+        Map<FutureTask<?>, String> calls = Map.of(
+                inBackground(() -> query(connections.get("statement"), "INSERT INTO notes VALUES ('lost')")), "40001",
+                inBackground(() -> commit(connections.get("commit"))), "08007",
+                inBackground(() -> commit(connections.get("readOnly"))), "40001",
+                inBackground(() -> query(connections.get("sqlCommit"), "SELECT 1; /* now */ COMMIT")), "08007",
+                inBackground(() -> query(connections.get("large"), "SELECT '" + "-".repeat(2_000_000) + "'")), "40001",
+                inBackground(() -> rows.next() && rows.next()), "40001",
+                inBackground(() -> query(automatic, "INSERT INTO notes VALUES ('lost')")), "08007");
+        old.loseMachine();
+        calls.forEach((call, state) -> assertEndsWith(state, call));
+
+        Connection open = connections.get("open");
+        while (open.isValid(1)) {
+            Thread.sleep(10);
+        }
+        assertThat(open.isClosed())
+                .as("closed before the transaction's loss was reported")
+                .isFalse();
+        assertFails("40001", "nothing was committed", open::commit);
+        open.rollback();
+        assertFails("08003", "session has ended", open::commit);
+        assertThat(open.isClosed()).isTrue();
+        assertThat(idle.isValid(1)).isFalse();
+        assertFails("40001", "nothing was committed", () -> query(idle, "SELECT 1"));
+    }
+
+    private static boolean commit(Connection connection) throws SQLException {
+        connection.commit();
+        return true;
+    }
+
+    @Test
+    void timeoutsCancellationAndInterruptsEndTheWaitForAFrozenPrimary() throws Exception {
+        String quick = "connectTimeout=2&cancelSignalTimeout=1";
+        try (Connection first = connect(quick);
+                Connection second = connect(quick);
+                Statement timed = first.createStatement();
+                Statement canceled = second.createStatement()) {
+            first.setAutoCommit(false);
+            second.setAutoCommit(false);
+            timed.setQueryTimeout(2);
+            RegentCluster.Node primary = pg.primary();
+            primary.freeze();
+            FutureTask<?> one = inBackground(() -> timed.execute("INSERT INTO notes VALUES ('late')"));
+            FutureTask<?> two = inBackground(() -> canceled.execute("INSERT INTO notes VALUES ('late')"));
+            assertEndsWith("40001", one);
+            canceled.cancel();
+            assertEndsWith("40001", two);
+
+            assertFails("08001", "no primary became available", () -> connect(quick + "&loginTimeout=1"));
+            FutureTask<?> waiting = new FutureTask<>(() -> connect(quick));
+            Thread thread = new Thread(waiting);
+            thread.start();
+            thread.interrupt();
+            assertEndsWith("08001", waiting);
+
+            primary.thaw();
+            try (Connection later = connect("")) {
+                assertThat(query(later, "SELECT count(*) FROM notes WHERE text = 'late'"))
+                        .isEqualTo("0");
+            }
+        }
+    }
+
+    @Test
+    void withoutAGateATransactionFinishesAndTheNextCallSaysThatNothingWasExecuted() throws Exception {
+        try (Connection open = connect("");
+                Connection idle = connect("")) {
+            open.setAutoCommit(false);
+            query(open, "INSERT INTO notes VALUES ('finished')");
+            FutureTask<?> switchover = inBackground(pg::switchover);
+            while (!idle.isClosed() && !switchover.isDone()) {
+                Thread.sleep(5);
+            }
+            open.commit();
             switchover.get();
+            open.setAutoCommit(true);
+            assertFails("08003", "was not executed", () -> query(open, "INSERT INTO notes VALUES ('finished')"));
+            assertFails("08003", "was not executed", () -> query(idle, "SELECT 1"));
+        }
+        try (Connection connection = connect("")) {
+            assertThat(query(connection, "SELECT count(*) FROM notes WHERE text = 'finished'"))
+                    .isEqualTo("1");
+        }
+    }
+
+    @Test
+    void aListenerIsClosedWithAClearErrorButACopyFinishes() throws Exception {
+        try (SwitchoverGate gate = gate("HikariCP");
+                Connection listener = gate.getConnection();
+                Connection copier = connect("")) {
+            query(listener, "LISTEN news");
+            FutureTask<?> listening =
+                    inBackground(() -> listener.unwrap(PGConnection.class).getNotifications(0));
+            String pid = query(copier, PID);
+            FutureTask<Long> copy = inBackground(() -> copier.unwrap(PGConnection.class)
+                    .getCopyAPI()
+                    .copyIn("COPY notes FROM STDIN", new StringReader("copied\n") {
+                        @Override
+                        public int read(char[] into, int offset, int length) throws IOException {
+                            assertEndsWith("08003", listening);
+                            LockSupport.parkNanos(Duration.ofSeconds(1).toNanos());
+                            return super.read(into, offset, length);
+                        }
+                    }));
+            awaitTrue("SELECT state = 'active' FROM pg_stat_activity WHERE pid = " + pid);
+            pg.switchover();
+            assertThat(listening)
+                    .failsWithin(WAIT)
+                    .withThrowableThat()
+                    .withMessageContaining("closed for a switchover");
+            assertThat(copy.get()).isEqualTo(1);
+        }
+    }
+
+    @Test
+    void aLongTransactionPreventsTheSwitchoverAndTheWaitingBorrowersContinue() throws Exception {
+        CountDownLatch drains = new CountDownLatch(1);
+        try (SwitchoverGate gate = gate("HikariCP");
+                Connection open = gate.getConnection();
+                Cluster.Subscription events = pg.cluster().subscribe(event -> {
+                    if (event instanceof ClusterEvent.SwitchoverBegins) {
+                        drains.countDown();
+                    }
+                })) {
+            open.setAutoCommit(false);
+            String pid = query(open, PID);
+            FutureTask<String> waiting = inBackground(() -> {
+                drains.await();
+                Thread.sleep(1000);
+                return query(gate, WHO);
+            });
+
+            assertThatThrownBy(pg::switchover)
+                    .isInstanceOf(ClusterException.class)
+                    .hasMessageContaining(pid);
+            open.commit();
+            assertThat(waiting.get()).isEqualTo("tenant b");
         }
     }
 
     @Test
     void aPoolWithASchemaAndWithoutAutocommitDoesNotPreventASwitchover() throws Exception {
-        HikariConfig config = new HikariConfig();
-        DataSource source = asApp("secret");
-        cooperating(source).close();
-        config.setDataSource(source);
-        config.setAutoCommit(false);
-        config.setSchema("pg_catalog");
-        try (HikariDataSource pool = new HikariDataSource(config)) {
+        try (HikariDataSource pool = hikari(3)) {
+            pool.setAutoCommit(false);
+            pool.setConnectionInitSql(null);
+            pool.setSchema("pg_catalog");
+            SwitchoverGate gate = new SwitchoverGate(pool);
+            query(gate, "SELECT 1");
             pg.switchover();
-            try (Connection connection = pool.getConnection()) {
-                assertThat(connection.getSchema()).isEqualTo("pg_catalog");
+            assertThat(query(gate, "SELECT current_schema")).isEqualTo("pg_catalog");
+        }
+    }
+
+    @Test
+    void readersFallBackToThePrimaryAndReturnToTheStandby() throws Exception {
+        try (HikariDataSource pool = hikari(2)) {
+            pool.setJdbcUrl(url("targetServerType=preferSecondary"));
+            SwitchoverGate gate = new SwitchoverGate(pool);
+            assertThat(query(gate, "SELECT pg_is_in_recovery()")).isEqualTo("t");
+            RegentCluster.Node primary = pg.primary();
+            RegentCluster.Node standby = pg.members().get(1 - pg.members().indexOf(primary));
+            standby.kill();
+            assertFails("08001", "no suitable standby", () -> connect("targetServerType=secondary&loginTimeout=3"));
+            assertThat(query(gate, "SELECT pg_is_in_recovery()")).isEqualTo("f");
+            standby.start();
+            while (query(gate, "SELECT pg_is_in_recovery()").equals("f")) {
+                Thread.sleep(50);
             }
         }
     }
 
     @Test
-    void aCommitInDoubtIsNeverReportedAsRolledBack() throws Exception {
-        try (Connection connection = asApp("secret").getConnection()) {
-            connection.setAutoCommit(false);
-            assertFails(
-                    "08007",
-                    "check whether",
-                    () -> query(connection, "COMMIT; SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"));
-            assertFails("08007", "check whether", () -> connection.setAutoCommit(true));
+    void thePoolsPasswordCanBeRotated() throws Exception {
+        asSuperuser("CREATE USER rotated PASSWORD 'old'");
+        try (RegentDataSource source =
+                        RegentDataSource.primary(pg.cluster()).database("app").build();
+                HikariDataSource pool = new HikariDataSource()) {
+            pool.setDataSource(source);
+            pool.setUsername("rotated");
+            pool.setPassword("old");
+            SwitchoverGate gate = new SwitchoverGate(pool);
+            query(gate, "ALTER USER rotated PASSWORD 'new'");
+            pool.getHikariConfigMXBean().setPassword("new");
+            pg.switchover();
+            assertThat(query(gate, "SELECT current_user")).isEqualTo("rotated");
+            assertFails("28P01", "password authentication failed", () -> source.getConnection("rotated", "old"));
         }
     }
 
     @Test
-    void aLongTransactionPreventsTheSwitchoverAndOtherSessionsContinue() throws Exception {
-        DataSource source = asApp("secret");
-        try (Connection open = cooperating(source);
-                Connection idle = cooperating(source);
-                Connection withState = cooperating(source)) {
-            query(withState, "CREATE TEMP TABLE kept AS SELECT 1");
-            open.setAutoCommit(false);
-            String pid = query(open, "SELECT pg_backend_pid()");
-
-            assertThatThrownBy(pg::switchover)
-                    .isInstanceOf(ClusterException.class)
-                    .hasMessageContaining(pid);
-
-            open.commit();
-            assertThat(query(idle, "SELECT 1")).isEqualTo("1");
-            assertThat(query(withState, "TABLE kept")).isEqualTo("1");
+    void aWrongUrlOrPoolIsReportedWithItsRemedy() throws Exception {
+        assertFails("28P01", "password authentication failed", () -> connect("password=wrong"));
+        assertFails("08001", "it does not use TLS; set agentTls=false", () -> connect("agentTls=true"));
+        try (HikariDataSource plain = new HikariDataSource()) {
+            plain.setJdbcUrl(pg.primary().jdbcUrl());
+            assertFails("08001", "jdbc:pgregent://", new SwitchoverGate(plain)::getConnection);
         }
-    }
-
-    @Test
-    void aLostSessionReportsTheOutcomeOfItsTransaction() throws Exception {
-        try (Connection connection = asApp("secret").getConnection()) {
-            query(connection, "CREATE TABLE outcomes (i int); SET work_mem = '7MB'");
-            String insert = "INSERT INTO outcomes VALUES (1)";
-            String die = "SELECT pg_terminate_backend(pg_backend_pid()), pg_sleep(60)";
-            assertFails("08007", "check whether", () -> query(connection, insert + "; COMMIT; " + die));
-            assertFails("08007", "check whether", () -> query(connection, die));
-
-            query(connection, "BEGIN");
-            assertFails("40001", "rolled back", () -> query(connection, die));
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            query(connection, "ROLLBACK");
-
-            connection.setAutoCommit(false);
-            query(connection, insert);
-            terminate(connection);
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            assertFails("40001", "rolled back", () -> query(connection, insert));
-            assertFails("40001", "rolled back", connection::commit);
-
-            query(connection, insert);
-            terminate(connection);
-            assertFails("08007", "check whether", connection::commit);
-
-            query(connection, insert);
-            terminate(connection);
-            connection.rollback();
-
-            assertThat(query(connection, "SELECT count(*) FROM outcomes")).isEqualTo("1");
-            assertThat(query(connection, "SHOW work_mem")).isEqualTo("7MB");
-        }
-    }
-
-    @Test
-    void aRepeatedTransactionDoesNotInheritTheLostBatch() throws Exception {
-        try (Connection connection = asApp("secret").getConnection();
-                PreparedStatement insert = connection.prepareStatement("INSERT INTO batched VALUES (?)")) {
-            query(connection, "CREATE TABLE batched (i int)");
-            connection.setAutoCommit(false);
-            query(connection, "SELECT 1");
-            insert.setInt(1, 1);
-            insert.addBatch();
-            abortSocket(connection);
-            assertFails("40001", "rolled back", () -> insert.setInt(1, 2));
-            connection.rollback();
-
-            insert.setInt(1, 1);
-            insert.addBatch();
-            assertThat(insert.executeBatch()).containsExactly(1);
-        }
-    }
-
-    @Test
-    void aRepeatedCommitFailsLikeTheFirst() throws Exception {
-        try (Connection connection = asApp("secret").getConnection()) {
-            connection.setAutoCommit(false);
-            query(connection, "SELECT 1");
-            abortSocket(connection);
-            assertFails("40001", "rolled back", connection::commit);
-            assertFails("40001", "rolled back", connection::commit);
-            connection.rollback();
-            connection.commit();
-
-            query(connection, "SELECT 1");
-            terminate(connection);
-            assertFails("08007", "check whether", connection::commit);
-            assertFails("08007", "check whether", connection::commit);
-            connection.setAutoCommit(true);
-        }
-    }
-
-    @Test
-    void aCommitStaysInDoubtWhenTheNextSessionIsClosed() throws Exception {
-        try (Connection connection = asApp("secret").getConnection()) {
-            connection.setAutoCommit(false);
-            terminate(connection);
-            assertFails("08007", "check whether", () -> query(connection, "COMMIT"));
-            try (Statement next = connection.createStatement()) {
-                abortSocket(next.unwrap(PgStatement.class).getConnection());
-            }
-            assertFails("08007", "check whether", connection::commit);
-            connection.rollback();
-        }
-    }
-
-    @Test
-    void aSettingThatEqualsTheDefaultSurvivesTwoMoves() throws Exception {
-        try (Connection connection = asApp("secret").getConnection()) {
-            query(connection, "SET enable_sort = on");
-            abortSocket(connection);
-            query(connection, "SET work_mem = '7MB'; ALTER ROLE app SET enable_sort = off");
-            abortSocket(connection);
-            String restored = query(connection, "SHOW enable_sort");
-            query(connection, "ALTER ROLE app RESET enable_sort");
-            assertThat(restored).isEqualTo("on");
-        }
-    }
-
-    @Test
-    void aNestedTransactionDoesNotPreventTheSwitchover() throws Exception {
-        DataSource source = asApp("secret");
-        try (Connection outer = cooperating(source);
-                Connection inner = cooperating(source)) {
-            outer.setAutoCommit(false);
-            String port = query(outer, PORT);
-            BaseConnection idle = inner.unwrap(BaseConnection.class);
-            FutureTask<?> switchover = new FutureTask<>(pg::switchover);
-            new Thread(switchover).start();
-            while (!idle.isClosed() && !switchover.isDone()) {
-                Thread.sleep(5);
-            }
-
-            assertThat(query(inner, DRAIN_LOCKS + " AND pid = pg_backend_pid()"))
-                    .isEqualTo("1");
-            outer.commit();
-
-            switchover.get();
-            assertThat(query(inner, PORT)).isNotEqualTo(port);
-        }
-    }
-
-    @Test
-    void aWrongPasswordIsReportedAsSuch() {
-        DataSource source = asApp("wrong");
-        assertFails("28P01", "password authentication failed", source::getConnection);
     }
 }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.BufferedReader;
 import java.lang.reflect.Proxy;
+import java.net.SocketTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.scratch.LocalProcesses;
 
 @Tag("embedding")
@@ -26,7 +28,10 @@ import org.pgregent.launcher.scratch.LocalProcesses;
 class RegentClusterIT {
 
     @RegisterExtension
-    static RegentCluster pg = RegentCluster.nodes(3);
+    static RegentCluster pg = RegentCluster.nodes(3)
+            .postgres(TestedPostgres.binDir())
+            .parameter("max_connections", "42")
+            .parameter("shared_buffers", "20MB");
 
     private static String query(Connection connection, String sql) throws SQLException {
         try (Statement statement = connection.createStatement();
@@ -44,14 +49,32 @@ class RegentClusterIT {
     }
 
     @Test
-    void aConnectionSurvivesSwitchovers() throws Exception {
-        try (Connection connection = pg.dataSource().getConnection()) {
-            for (int round = 0; round < 3; round++) {
-                RegentCluster.Node old = pg.primary();
-                RegentCluster.Node next = pg.switchover();
-                assertThat(next).isNotEqualTo(old);
-                assertThat(next.jdbcUrl()).contains(":" + query(connection, "SHOW port") + "/");
+    void theDataSourceFollowsSwitchoversAndEveryNodeHasTheParameters() throws Exception {
+        for (int round = 0; round < 2; round++) {
+            RegentCluster.Node old = pg.primary();
+            RegentCluster.Node next = pg.switchover();
+            assertThat(next).isNotEqualTo(old);
+            try (Connection connection = pg.dataSource().getConnection()) {
+                assertThat(query(connection, "SHOW data_directory")).endsWith(next.name());
+                assertThat(query(connection, "SHOW max_connections")).isEqualTo("42");
+                assertThat(query(connection, "SHOW shared_buffers")).isEqualTo("20MB");
             }
+        }
+    }
+
+    @Test
+    void aFrozenNodeAndALostMachineLeaveAPlainClientWaiting() throws Exception {
+        RegentCluster.Node node = pg.primary();
+        String url = node.jdbcUrl() + "&socketTimeout=3";
+        try (Connection first = DriverManager.getConnection(url);
+                Connection second = DriverManager.getConnection(url)) {
+            node.freeze();
+            assertThatThrownBy(() -> query(first, "SELECT 1")).hasCauseInstanceOf(SocketTimeoutException.class);
+            node.thaw();
+            assertThat(query(second, "SELECT 1")).isEqualTo("1");
+            node.loseMachine();
+            assertThatThrownBy(() -> query(second, "SELECT 1")).hasCauseInstanceOf(SocketTimeoutException.class);
+            assertThat(pg.awaitPrimary()).isNotEqualTo(node);
         }
     }
 

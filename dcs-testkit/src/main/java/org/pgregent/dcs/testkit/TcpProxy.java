@@ -52,12 +52,16 @@ public final class TcpProxy implements AutoCloseable {
     /** Keeps the port occupied while the proxy does not listen. */
     private Socket reservation;
 
+    /** Listens on a port from {@link FreePorts}, so that no other test takes it during a simulated outage. */
     public TcpProxy(int targetPort) throws IOException {
+        this(FreePorts.take(), targetPort);
+    }
+
+    public TcpProxy(int ownPort, int targetPort) throws IOException {
         this.target = targetPort;
         this.listener = new ServerSocket();
         listener.setReuseAddress(true);
-        // Use FreePorts so that no other test takes the port while it is briefly unbound during a simulated outage.
-        listener.bind(new InetSocketAddress(LOOPBACK, FreePorts.take()));
+        listener.bind(new InetSocketAddress(LOOPBACK, ownPort));
         this.port = listener.getLocalPort();
         this.acceptor = accept(listener);
     }

@@ -13,7 +13,7 @@ import org.pgregent.core.model.PostgresView.HistoryLine;
 
 class FloorsTest {
 
-    private static final Optional<SystemId> SYSTEM = Optional.of(new SystemId("7"));
+    private static final Optional<SystemId> SYSTEM = Optional.of(new SystemId("7000000000"));
 
     private static Floors at(long timeline, long position) {
         return new Floors(List.of(new Floor(new Timeline(timeline), new Lsn(position), new Lsn(position), true)), 0);
@@ -59,7 +59,7 @@ class FloorsTest {
 
         assertThat(status.floors(SYSTEM)).contains(at(1, 200));
         assertThat(new StatusView(byPatroni).floors(SYSTEM)).isEmpty();
-        assertThat(status.floors(Optional.of(new SystemId("8")))).isEmpty();
+        assertThat(status.floors(Optional.of(new SystemId("8000000000")))).isEmpty();
     }
 
     @Test

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.TestFactory;
 @Tag("simulator")
 class MutantsTest {
 
-    private static final int SEEDS_MAX = 1500;
+    private static final int SEEDS_MAX = Integer.getInteger("pgregent.seeds", 1500);
 
     private static final Path RARE = Path.of("src/test/resources/rare-mutants.txt");
 

@@ -185,7 +185,7 @@ class ArchitectureTest {
     }
 
     @Test
-    void thePublicApiExposesOnlyItsOwnTypesAndThoseOfTheJdbcClientAndTheJdk() {
+    void thePublicApiExposesOnlyItsOwnTypesAndThoseOfTheJdbcClientTheDcsInterfaceAndTheJdk() {
         assertThat(ALL.stream().filter(type -> type.getPackageName().equals(API) && isVisible(type)))
                 .isNotEmpty()
                 .allSatisfy(type -> assertThat(exposedBy(type))
@@ -193,7 +193,7 @@ class ArchitectureTest {
                         .flatMap(JavaType::getAllInvolvedRawTypes)
                         .map(JavaClass::getBaseComponentType)
                         .filteredOn(used -> !used.isPrimitive())
-                        .allMatch(resideInAnyPackage(API, "org.pgregent.jdbc", "java..")));
+                        .allMatch(resideInAnyPackage(API, "org.pgregent.jdbc", "org.pgregent.dcs.spi", "java..")));
     }
 
     /** Returns the supertypes and the types in the signatures of the public and protected members. */

@@ -56,16 +56,12 @@ class ConnectingAndMonitoringIT {
     private static final String DISABLE_SLOW_CHECK = "sed -i 's/fall 20/fall 9999/' /etc/haproxy/haproxy.cfg\n";
 
     private static final String JAVA_CLIENT = """
-            import java.io.*; import java.net.*; import java.nio.file.*; import java.security.*; import java.sql.*;
-            import java.security.cert.*; import java.util.*; import java.util.stream.*; import javax.net.ssl.*;
-            import javax.sql.*; import org.pgregent.jdbc.*;
+            import java.sql.*;
             class Client {
                 public static void main(String[] arguments) throws Exception {
-                    String password = System.getenv("PGPASSWORD");
-                    %s
-                    primary.getConnection().createStatement().execute("%3$s");
-                    cluster.close();
-                    DriverManager.getConnection("%2$s", "app", password).createStatement().execute("%3$s");
+                    for (String url : new String[] {"%s", "%s"}) {
+                        DriverManager.getConnection(url, "app", System.getenv("PGPASSWORD")).createStatement().execute("%s");
+                    }
                 }
             }
             """;
@@ -263,7 +259,9 @@ class ConnectingAndMonitoringIT {
         Files.writeString(
                 app.directory.resolve("Client.java"),
                 JAVA_CLIENT.formatted(
-                        connecting("KeyStore"), connecting("jdbc:").strip(), WRITE));
+                        connecting("jdbc:pgregent:").strip(),
+                        connecting("jdbc:postgresql:").strip(),
+                        WRITE));
         app.run("%s/bin/java -XX:TieredStopAtLevel=1 -cp '%s' --source 17 Client.java"
                 .formatted(System.getProperty("java.home"), System.getProperty("java.class.path")));
     }

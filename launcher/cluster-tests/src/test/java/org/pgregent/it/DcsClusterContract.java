@@ -273,7 +273,7 @@ abstract class DcsClusterContract {
 
     /**
      * Normalizes a DCS value so that any two clusters compare equal. It masks numbers and node names, removes
-     * pgregent's additional {@code regent_version} field, and sorts entries whose order is unspecified (in /config and
+     * pgregent's additional fields, and sorts entries whose order is unspecified (in /config and
      * /status).
      */
     private static String normalizeValue(String key, String value, String leader, String one, String other)
@@ -281,7 +281,12 @@ abstract class DcsClusterContract {
         if (key.endsWith("/config")) {
             return SORTED.writeValueAsString(JSON.readValue(value, TreeMap.class));
         }
-        String shape = normalize(value.replaceAll(",\"regent_version\":\"[^\"]+\"", ""), leader, one, other)
+        String shape = normalize(
+                        value.replaceAll(
+                                ",\"regent_version\":\"[^\"]+\"|,\"regent_floors\":\\{(?:[^{}]|\\{[^{}]*})*}", ""),
+                        leader,
+                        one,
+                        other)
                 .replaceAll("\\d+", "N");
         if (key.endsWith("/status")) {
             List<String> tokens = new ArrayList<>(List.of(shape.split("[{},\\[\\]]+")));

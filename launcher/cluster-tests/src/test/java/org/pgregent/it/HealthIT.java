@@ -28,6 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests {@code regentctl health}, the causes in {@code history} and the rolling restart on one cluster with an embedded quorum. */
@@ -299,7 +300,7 @@ class HealthIT {
                     .maxWait(ClusterHarness.WAIT_TIMEOUT)
                     .build());
             try (HikariDataSource pool = new HikariDataSource(config);
-                    JdbcWriters writers = new JdbcWriters(pool)) {
+                    JdbcWriters writers = new JdbcWriters(new SwitchoverGate(pool))) {
                 writers.awaitCommits(harness);
                 assertThat(ctl(primary, 0, "restart", "--rolling", "--pending", "--force"))
                         .containsSubsequence(

@@ -1,14 +1,15 @@
 package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.zaxxer.hikari.HikariConfig;
 import com.zaxxer.hikari.HikariDataSource;
-import java.net.URI;
-import java.util.List;
+import java.sql.DriverManager;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -17,8 +18,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
-import org.pgregent.jdbc.Cluster;
-import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.security.AsUser;
 
@@ -39,8 +39,8 @@ class InitClusterIT {
 
     private ClusterHarness harness;
     private Pooler pooler;
-    private Cluster cluster;
-    private HikariDataSource dataSource;
+    private SwitchoverGate dataSource;
+    private String url;
 
     /** The node with the pooler. A pooler follows the primary only while its agent runs, so this node is never lost. */
     private DemoNode poolerNode;
@@ -57,20 +57,14 @@ class InitClusterIT {
                 + InitFiles.ca(harness));
         pooler.start();
         harness.started().startWriters();
-        List<URI> agents = harness.nodes().stream()
-                .map(node -> URI.create("https://" + node.at(node.restPort())))
-                .toList();
-        cluster = Cluster.builder(agents).sslContext(InitFiles.tls(harness)).connect();
+        url = harness.nodes().stream()
+                .map(node -> node.at(node.restPort()))
+                .collect(Collectors.joining(",", "jdbc:pgregent://", "/app?user=app&password=secret"));
         harness.execute(harness.leader(), "CREATE USER app PASSWORD 'secret'");
         harness.execute(harness.leader(), "CREATE DATABASE app OWNER app");
         HikariConfig defaults = new HikariConfig();
-        defaults.setDataSource(RegentDataSource.primary(cluster)
-                .database("app")
-                .credentials("app", "secret")
-                .property("sslmode", "verify-full")
-                .property("sslrootcert", InitFiles.ca(harness).toString())
-                .build());
-        dataSource = new HikariDataSource(defaults);
+        defaults.setJdbcUrl(url + "&sslrootcert=" + InitFiles.ca(harness));
+        dataSource = new SwitchoverGate(new HikariDataSource(defaults));
     }
 
     @BeforeEach
@@ -93,8 +87,7 @@ class InitClusterIT {
     void stop() throws Exception {
         try (ClusterHarness nodes = harness;
                 Pooler pgbouncer = pooler;
-                Cluster client = cluster;
-                HikariDataSource pool = dataSource) {
+                SwitchoverGate pool = dataSource) {
             harness = null;
         }
     }
@@ -105,6 +98,15 @@ class InitClusterIT {
                         .stdout())
                 .contains("Successfully switched over");
         assertThat(harness.awaitLeaderOtherThan(primary)).isEqualTo(candidate);
+    }
+
+    @Test
+    void aUrlWithoutTheCaIsRefusedWithItsRemedyEvenIfItNamesTheServers() {
+        String servers = url + "&servers=" + primary.at(primary.postgresPort());
+        assertThatThrownBy(() -> DriverManager.getConnection(servers))
+                .hasMessageContaining("it uses TLS; set sslrootcert");
+        assertThatThrownBy(() -> DriverManager.getConnection(servers + "&agentTls=true"))
+                .hasMessageContaining("its certificate is not accepted");
     }
 
     @Test

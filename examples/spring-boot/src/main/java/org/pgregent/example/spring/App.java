@@ -1,12 +1,11 @@
 package org.pgregent.example.spring;
 
-import com.zaxxer.hikari.HikariDataSource;
-import java.time.Duration;
+import javax.sql.DataSource;
 import org.pgregent.PgRegent;
 import org.pgregent.PgRegentException;
-import org.pgregent.jdbc.RegentDataSource;
-import org.springframework.beans.factory.annotation.Value;
+import org.springframework.beans.factory.config.BeanFactoryPostProcessor;
 import org.springframework.boot.SpringApplication;
+import org.springframework.boot.autoconfigure.AbstractDependsOnBeanFactoryPostProcessor;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.boot.context.properties.bind.Bindable;
 import org.springframework.boot.context.properties.bind.Binder;
@@ -32,15 +31,9 @@ public class App {
                 .start();
     }
 
-    /** Waits for a primary, because Spring runs {@code schema.sql} as soon as this bean exists. */
+    /** The pool waits for a primary, which may be this instance's server, so the agent must start first. */
     @Bean
-    HikariDataSource dataSource(PgRegent agent, @Value("${password}") String password) throws InterruptedException {
-        agent.cluster().awaitPrimary(Duration.ofMinutes(5));
-        HikariDataSource pool = new HikariDataSource();
-        pool.setDataSource(RegentDataSource.primary(agent.cluster())
-                .database("postgres")
-                .credentials("postgres", password)
-                .build());
-        return pool;
+    static BeanFactoryPostProcessor poolDependsOnAgent() {
+        return new AbstractDependsOnBeanFactoryPostProcessor(DataSource.class, PgRegent.class) {};
     }
 }

@@ -26,6 +26,10 @@ final class ClusterEvents {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("members", members);
         json.put("draining", draining);
+        cluster.drain()
+                .filter(key -> draining)
+                .ifPresent(key ->
+                        json.put("drain_timeout_ms", key.value().timeout().toMillis()));
         return Map.of("topology", Json.spaced(json));
     }
 

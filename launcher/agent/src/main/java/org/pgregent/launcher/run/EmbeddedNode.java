@@ -6,6 +6,7 @@ import java.net.URI;
 import java.util.List;
 import java.util.function.Consumer;
 import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.launcher.config.LauncherConfig;
@@ -24,10 +25,12 @@ public final class EmbeddedNode {
     private volatile RestConfig rest;
 
     /** Creates the node. {@code watcher} runs after each HA cycle; it must return quickly and must not throw. */
-    public EmbeddedNode(EmbeddedConfig source, Consumer<StatusBoard.Cycle> watcher) throws ConfigException {
+    public EmbeddedNode(EmbeddedConfig source, List<DcsProvider> providers, Consumer<StatusBoard.Cycle> watcher)
+            throws ConfigException {
         Node.refuseRoot();
         Document document = source.read();
-        ProviderCatalog catalog = ProviderCatalog.of(document.values());
+        ProviderCatalog catalog =
+                providers.isEmpty() ? ProviderCatalog.of(document.values()) : ProviderCatalog.of(providers);
         LauncherConfig config = LauncherConfig.parse(document, catalog);
         this.rest = config.rest();
         this.node = new Node(config, catalog, source::read, next -> rest = next.rest());

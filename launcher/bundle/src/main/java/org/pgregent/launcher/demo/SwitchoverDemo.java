@@ -14,8 +14,9 @@ import java.util.concurrent.atomic.AtomicLong;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.ClusterException;
 import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 
-/** Switches over while a client writes on one connection of pgregent's data source, and prints what that client saw. */
+/** Switches over while a client writes through pgregent's data source, and prints what that client saw. */
 final class SwitchoverDemo {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -39,17 +40,14 @@ final class SwitchoverDemo {
     void run() throws DemoException, IOException, InterruptedException {
         try (Cluster agents = Cluster.connect(
                         cluster.nodes().stream().map(node -> node.url("")).toArray(String[]::new));
-                RegentDataSource source = RegentDataSource.primary(agents)
+                SwitchoverGate source = new SwitchoverGate(RegentDataSource.primary(agents)
                         .database("postgres")
                         .credentials(LocalConfig.SUPERUSER, cluster.password())
-                        .build();
-                Connection connection = source.getConnection();
-                Statement statement = connection.createStatement()) {
-            statement.execute("CREATE TABLE ticks (at timestamptz DEFAULT clock_timestamp())");
+                        .build())) {
+            execute(source, "CREATE TABLE ticks (at timestamptz DEFAULT clock_timestamp())");
             out.println();
-            out.println("A client inserts a row every " + WRITE_INTERVAL_MILLIS
-                    + " ms on one connection, and never retries.");
-            Thread client = new Thread(() -> write(statement), "client");
+            out.println("A client inserts a row every " + WRITE_INTERVAL_MILLIS + " ms, and never retries.");
+            Thread client = new Thread(() -> write(source), "client");
             client.start();
             long longest = 0;
             try {
@@ -60,7 +58,9 @@ final class SwitchoverDemo {
                 finished = true;
                 client.join();
             }
-            try (ResultSet rows = statement.executeQuery("SELECT count(*) FROM ticks")) {
+            try (Connection connection = source.getConnection();
+                    Statement statement = connection.createStatement();
+                    ResultSet rows = statement.executeQuery("SELECT count(*) FROM ticks")) {
                 rows.next();
                 out.printf(
                         Locale.ROOT,
@@ -99,12 +99,19 @@ final class SwitchoverDemo {
         return wait;
     }
 
-    private void write(Statement statement) {
+    private static void execute(SwitchoverGate source, String sql) throws SQLException {
+        try (Connection connection = source.getConnection();
+                Statement statement = connection.createStatement()) {
+            statement.execute(sql);
+        }
+    }
+
+    private void write(SwitchoverGate source) {
         try {
             while (!finished) {
                 long began = System.nanoTime();
                 try {
-                    statement.execute("INSERT INTO ticks DEFAULT VALUES");
+                    execute(source, "INSERT INTO ticks DEFAULT VALUES");
                     longestWaitNanos.accumulateAndGet(System.nanoTime() - began, Math::max);
                     commits.incrementAndGet();
                 } catch (SQLException e) {

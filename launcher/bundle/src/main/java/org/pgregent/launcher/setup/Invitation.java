@@ -3,6 +3,7 @@ package org.pgregent.launcher.setup;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.net.Socket;
+import java.net.URI;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.MessageDigest;
@@ -354,12 +355,17 @@ final class Invitation implements AutoCloseable {
                 .flatMap(member ->
                         member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
                 .collect(Collectors.joining(","));
+        String agents = state.members().stream()
+                .flatMap(member -> member.text("api_url").stream())
+                .map(url -> URI.create(url).getRawAuthority())
+                .collect(Collectors.joining(","));
         return """
 
                 %s is up: %s.
                 %s
 
                   Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=verify-ca&sslrootcert=ca.crt
+                  Java:      jdbc:pgregent://%s/postgres?sslrootcert=ca.crt
                   Status:    %s/regent/
                   On a node: sudo -u postgres psql
                              sudo regentctl list
@@ -369,6 +375,7 @@ final class Invitation implements AutoCloseable {
                         roles,
                         servers.tolerance(),
                         hosts,
+                        agents,
                         api,
                         settings.superuser().name(),
                         SetupCommand.CONFIG_DIR.resolve(NodeFiles.NODE),

@@ -44,7 +44,7 @@ final class ResumeCommand extends MaintenanceCommand {
 
     private boolean answers(Member member) throws CtlException {
         try {
-            connector().api().get(MemberSelection.api(member) + "/patroni");
+            connector().api().get(MemberSelection.api(member) + "/regent/decisions");
             return true;
         } catch (IOException e) {
             return false;

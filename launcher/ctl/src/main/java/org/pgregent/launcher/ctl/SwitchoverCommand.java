@@ -12,7 +12,7 @@ import picocli.CommandLine.Parameters;
             "Move the leader role from a healthy primary to a standby. The primary stops accepting writes, waits until the candidate has"
                     + " all WAL, and becomes its standby. No data is lost, and writes are interrupted briefly.",
             "",
-            "Clients of a pooler in regent.poolers, and of pgregent's DataSource, are drained first: their running transactions finish, and new ones wait for the next primary. If they do not finish within regent.drain_timeout, nothing is switched.",
+            "Clients of a pooler in regent.poolers, and of pgregent's JDBC driver, are drained first: their running transactions finish, and new ones wait for the next primary. If they do not finish within regent.drain_timeout, nothing is switched.",
             "",
             "If the cluster has no leader, use failover."
         },

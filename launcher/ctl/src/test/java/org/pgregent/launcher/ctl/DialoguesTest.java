@@ -96,7 +96,8 @@ class DialoguesTest {
      */
     private static boolean isAlsoPrintedByPatronictl(String line) {
         return !line.matches("Member \\w+ is not accessible: .*|.* members didn't recognized pause state after .*"
-                + "|Warning: this version of pgregent does not support .*|Warning: the agents keep their .*");
+                + "|Warning: this version of pgregent does not support .*|Warning: the agents keep their .*"
+                + "|Warning: make sure that the former primary is down.*");
     }
 
     /**

@@ -1,0 +1,233 @@
+package org.pgregent.jdbc;
+
+import java.io.PrintWriter;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
+import java.sql.Connection;
+import java.sql.SQLException;
+import java.sql.SQLFeatureNotSupportedException;
+import java.sql.SQLTransientConnectionException;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import javax.sql.DataSource;
+
+/**
+ * A data source above a connection pool, which makes a switchover wait for the application and the application for the
+ * switchover. The pool must get its connections from {@link Driver} or {@link RegentDataSource}. Thread-safe.
+ *
+ * <pre>{@code
+ * HikariDataSource pool = new HikariDataSource();
+ * pool.setJdbcUrl("jdbc:pgregent://db1:8008,db2:8008,db3:8008/app?sslrootcert=ca.crt");
+ * DataSource writes = new SwitchoverGate(pool);
+ * }</pre>
+ *
+ * <p>During a drain, {@link #getConnection} waits, unless its thread already has a connection. When all connections are
+ * back, their sessions are closed. The pool then opens new ones on the new primary, and initializes them as usual.
+ */
+public final class SwitchoverGate implements DataSource, AutoCloseable {
+
+    private static final System.Logger LOG = System.getLogger(SwitchoverGate.class.getName());
+    private static final Class<?>[] CONNECTION = {Connection.class};
+    private static final long DEFAULT_WAIT_SECONDS = 60;
+    private static final long POLL_MILLIS = 10;
+
+    /** A pool that returns the same closed connection this often does not notice that it is closed. */
+    private static final int REPETITIONS_MAX = 100;
+
+    private interface Source {
+        Connection get() throws SQLException;
+    }
+
+    private final DataSource pool;
+
+    /** Creates a gate. The application must borrow all connections through it, and none from the pool directly. */
+    public SwitchoverGate(DataSource pool) {
+        this.pool = pool;
+    }
+
+    /**
+     * Borrows a connection whose session is open. Waits for the end of a drain, but not longer than the pool's login
+     * timeout, or 60 s if it has none.
+     *
+     * @throws SQLException with SQLSTATE {@code 08001} if that time has passed or the thread is interrupted
+     */
+    @Override
+    public Connection getConnection() throws SQLException {
+        return borrow(pool::getConnection);
+    }
+
+    /** Borrows a connection like {@link #getConnection()}, if the pool supports other credentials. */
+    @Override
+    public Connection getConnection(String user, String password) throws SQLException {
+        return borrow(() -> pool.getConnection(user, password));
+    }
+
+    private Connection borrow(Source source) throws SQLException {
+        long start = System.nanoTime();
+        Map<Session, Integer> closed = new HashMap<>();
+        try {
+            while (true) {
+                Connection pooled;
+                try {
+                    pooled = source.get();
+                } catch (SQLException e) {
+                    // A drain can close a new connection while the pool is initializing it.
+                    if (AgentWatcher.causeOfType(e, JdbcCalls.SessionClosedException.class)
+                                    .isEmpty()
+                            || isOver(start)) {
+                        throw e;
+                    }
+                    continue;
+                }
+                Session session;
+                Session.Loan loan = null;
+                try {
+                    session = sessionOf(pooled);
+                    loan = session.lend();
+                    if (loan != null) {
+                        return lent(pooled, session, loan);
+                    }
+                    announceIfClosed(pooled, session);
+                } finally {
+                    if (loan == null) {
+                        giveBack(pooled);
+                    }
+                }
+                if (session.isClosed() && closed.merge(session, 1, Integer::sum) > REPETITIONS_MAX) {
+                    throw new SQLException(
+                            "the pool keeps a connection that is closed; make it validate connections when they are borrowed",
+                            "08003");
+                }
+                awaitEndOfDrain(session, start);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new SQLException("interrupted while waiting for the end of a switchover", "08001", e);
+        }
+    }
+
+    private static Session sessionOf(Connection pooled) throws SQLException {
+        try {
+            return pooled.unwrap(Session.class);
+        } catch (SQLException e) {
+            throw new SQLException(
+                    "the pool below SwitchoverGate does not use pgregent's driver; give it a URL that begins with jdbc:pgregent://",
+                    "08001",
+                    e);
+        }
+    }
+
+    /** Every pool discards a connection on which a call has failed with SQLSTATE 08003, or that says it is closed. */
+    private static void announceIfClosed(Connection pooled, Session session) {
+        if (session.isClosed()) {
+            session.reported = true;
+            try {
+                pooled.clearWarnings();
+            } catch (SQLException expected) {
+                LOG.log(System.Logger.Level.DEBUG, "Discarding a closed connection to {0}", session.address);
+            }
+        }
+    }
+
+    private static void giveBack(Connection pooled) {
+        try {
+            pooled.close();
+        } catch (SQLException e) {
+            LOG.log(System.Logger.Level.DEBUG, "The pool could not reset an unused connection", e);
+        }
+    }
+
+    /** A thread with a closed session asks the pool again at once: if no session is left, the driver waits. */
+    private void awaitEndOfDrain(Session session, long start) throws SQLException, InterruptedException {
+        while (!isOver(start)) {
+            if (session.isClosed() || !session.isDraining()) {
+                return;
+            }
+            Thread.sleep(POLL_MILLIS);
+        }
+        throw new SQLTransientConnectionException(
+                session.isDraining()
+                        ? "a switchover did not end within the pool's timeout"
+                        : "the pool had no open connection within its timeout",
+                "08001");
+    }
+
+    private boolean isOver(long start) throws SQLException {
+        long seconds;
+        try {
+            seconds = pool.getLoginTimeout();
+        } catch (UnsupportedOperationException | SQLFeatureNotSupportedException none) {
+            seconds = 0;
+        }
+        return System.nanoTime() - start > TimeUnit.SECONDS.toNanos(seconds > 0 ? seconds : DEFAULT_WAIT_SECONDS);
+    }
+
+    private static Connection lent(Connection pooled, Session session, Session.Loan loan) {
+        InvocationHandler calls = (proxy, method, arguments) -> switch (method.getName()) {
+            case "equals" -> proxy == arguments[0];
+            case "close", "abort" -> {
+                try {
+                    yield JdbcCalls.forward(pooled, method, arguments);
+                } catch (SQLException e) {
+                    // The pool cannot reset a session that has ended. That must not look like a failed transaction.
+                    if (!session.isClosed()) {
+                        throw e;
+                    }
+                    yield null;
+                } finally {
+                    session.takeBack(loan);
+                }
+            }
+            default -> JdbcCalls.forward(pooled, method, arguments);
+        };
+        return (Connection) Proxy.newProxyInstance(SwitchoverGate.class.getClassLoader(), CONNECTION, calls);
+    }
+
+    /** Closes the pool, if it can be closed. */
+    @Override
+    public void close() throws SQLException {
+        try {
+            if (pool instanceof AutoCloseable closeable) {
+                closeable.close();
+            }
+        } catch (Exception e) {
+            throw new SQLException("the pool could not be closed", e);
+        }
+    }
+
+    @Override
+    public int getLoginTimeout() throws SQLException {
+        return pool.getLoginTimeout();
+    }
+
+    @Override
+    public void setLoginTimeout(int seconds) throws SQLException {
+        pool.setLoginTimeout(seconds);
+    }
+
+    @Override
+    public PrintWriter getLogWriter() throws SQLException {
+        return pool.getLogWriter();
+    }
+
+    @Override
+    public void setLogWriter(PrintWriter writer) throws SQLException {
+        pool.setLogWriter(writer);
+    }
+
+    @Override
+    public java.util.logging.Logger getParentLogger() throws SQLFeatureNotSupportedException {
+        return pool.getParentLogger();
+    }
+
+    @Override
+    public boolean isWrapperFor(Class<?> type) throws SQLException {
+        return type.isInstance(this) || type.isInstance(pool) || pool.isWrapperFor(type);
+    }
+
+    @Override
+    public <T> T unwrap(Class<T> type) throws SQLException {
+        return type.isInstance(this) ? type.cast(this) : type.isInstance(pool) ? type.cast(pool) : pool.unwrap(type);
+    }
+}
