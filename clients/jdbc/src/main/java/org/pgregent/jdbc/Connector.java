@@ -102,6 +102,10 @@ final class Connector {
         if (Sockets.isVisibleToDriver()) {
             PGProperty.SOCKET_FACTORY.set(properties, Sockets.class.getName());
         }
+        if (settings.containsKey("sslrootcert")) {
+            // The driver would otherwise ignore the CA.
+            PGProperty.SSL_MODE.set(properties, "verify-full");
+        }
         properties.putAll(settings);
         // With a login timeout, the driver would connect on another thread.
         PGProperty.LOGIN_TIMEOUT.set(properties, 0);
@@ -119,6 +123,7 @@ final class Connector {
         PGProperty.SOCKET_TIMEOUT.set(settings, timeoutSeconds());
         if (monitor) {
             PGProperty.APPLICATION_NAME.set(settings, "pgregent-jdbc monitor");
+            PGProperty.CURRENT_SCHEMA.set(settings, "pg_catalog");
         }
         // The address is not part of the URL, where it could add parameters that override the application's.
         int colon = address.lastIndexOf(':');
@@ -143,11 +148,6 @@ final class Connector {
     /** Returns the network timeout that the application has configured. */
     int networkTimeoutMillis() throws SQLException {
         return PGProperty.SOCKET_TIMEOUT.getInt(properties) * 1000;
-    }
-
-    /** Returns whether the driver begins the transactions of a read-only connection as read-only. */
-    boolean enforcesReadOnly() {
-        return !"ignore".equals(PGProperty.READ_ONLY_MODE.getOrDefault(properties));
     }
 
     /** Returns whether a server has rejected a connection for a reason that no failover would change. */

@@ -36,11 +36,11 @@ final class JdbcCalls implements InvocationHandler {
     private static final Set<String> SERVER_TIMEOUTS = Set.of("25P03", "25P04", "57P05");
 
     /**
-     * Matches SQL that may commit although autocommit is off. It is used only after an error, and can only turn "rolled
+     * Matches SQL that may commit although autocommit is off; after a ROLLBACK, the next statement does. It is used only after an error, and can only turn "rolled
      * back" into "in doubt".
      */
     private static final Pattern MAY_COMMIT =
-            Pattern.compile("(?i)(?:^|[;/\\r\\n])[ \\t\\f]*+(?:commit|end|prepare)\\b");
+            Pattern.compile("(?i)(?:^|[;/\\r\\n])[ \\t\\f]*+(?:commit|end|prepare|rollback|abort)\\b");
 
     /** The call was not executed, because the session had ended before. */
     static final class SessionClosedException extends SQLNonTransientConnectionException {
@@ -62,11 +62,6 @@ final class JdbcCalls implements InvocationHandler {
     /** The SQL of a prepared statement, or an entry of a batch that may commit. */
     private String sql;
 
-    /** The driver does not report these two once the session is closed. Only the connection's handler uses them. */
-    private volatile boolean autoCommit = true;
-
-    private volatile boolean readOnly;
-
     private JdbcCalls(Session session, Object target, @Nullable JdbcCalls parent, String sql, Class<?>... types) {
         this.session = session;
         this.target = target;
@@ -76,9 +71,7 @@ final class JdbcCalls implements InvocationHandler {
     }
 
     static Connection connect(Session session) {
-        JdbcCalls calls = new JdbcCalls(session, session.connection, null, "", CONNECTION);
-        calls.readOnly = session.connection.hintReadOnly();
-        return (Connection) calls.proxy;
+        return (Connection) new JdbcCalls(session, session.connection, null, "", CONNECTION).proxy;
     }
 
     /** Calls a method, and throws what it throws. */
@@ -119,7 +112,10 @@ final class JdbcCalls implements InvocationHandler {
             case "getStatement" -> {
                 return Objects.requireNonNull(parent).proxy;
             }
-            case "cancel" -> session.statementDeadline = System.nanoTime();
+            case "cancel" -> {
+                session.statementDeadline = System.nanoTime();
+                return forward(target, method, arguments);
+            }
             case "addBatch" ->
                 sql = arguments != null
                                 && first(arguments) instanceof String text
@@ -165,9 +161,11 @@ final class JdbcCalls implements InvocationHandler {
             case "isClosed" -> {
                 return session.isClosed() && (session.reported || !session.inTransaction());
             }
-            case "getAutoCommit" -> {
+            case "getAutoCommit", "isReadOnly" -> {
                 if (session.isClosed() && session.end() != Session.End.CLOSED) {
-                    return autoCommit;
+                    return method.getName().equals("isReadOnly")
+                            ? session.connection.hintReadOnly()
+                            : session.autoCommit;
                 }
             }
             case "getNotifications", "getCopyAPI", "getReplicationAPI" -> {
@@ -186,25 +184,21 @@ final class JdbcCalls implements InvocationHandler {
                     (Boolean) Objects.requireNonNull(call(method, arguments, false))
                             && (session.inTransaction() || !session.router.mustLeave(session));
                 case "setSchema", "getSchema" -> outsideTransaction(method, arguments);
-                default -> remember(method, arguments, call(method, arguments, false));
+                case "setAutoCommit" -> {
+                    call(method, arguments, false);
+                    session.autoCommit = (Boolean) first(arguments);
+                    yield null;
+                }
+                default -> call(method, arguments, false);
             };
         } finally {
             session.lock.unlock();
         }
     }
 
-    private @Nullable Object remember(Method method, Object @Nullable [] arguments, @Nullable Object result) {
-        if (method.getName().equals("setAutoCommit")) {
-            autoCommit = (Boolean) first(arguments);
-        } else if (method.getName().equals("setReadOnly")) {
-            readOnly = (Boolean) first(arguments);
-        }
-        return result;
-    }
-
     /** A pool sets the schema after it has turned autocommit off. The transaction of that SET would block each drain. */
     private @Nullable Object outsideTransaction(Method method, Object @Nullable [] arguments) throws Throwable {
-        if (autoCommit || session.inTransaction() || session.isClosed()) {
+        if (session.autoCommit || session.inTransaction() || session.isClosed() || !session.isBeingPrepared()) {
             return call(method, arguments, false);
         }
         session.connection.setAutoCommit(true);
@@ -221,14 +215,16 @@ final class JdbcCalls implements InvocationHandler {
         boolean locks = statement || target instanceof DatabaseMetaData;
         if (locks) {
             session.lock.lock();
+        }
+        TransactionState before = session.readTransactionState();
+        if (locks) {
             session.closeIfDrained();
         }
         boolean wasClosed = session.isClosed();
-        TransactionState before = session.connection.getTransactionState();
         try {
             if (statement && !wasClosed) {
                 // The application may have changed it on the driver's own connection.
-                root().autoCommit = session.connection.getAutoCommit();
+                session.autoCommit = session.connection.getAutoCommit();
             }
             if (statement && target instanceof Statement running) {
                 int seconds = running.getQueryTimeout();
@@ -248,8 +244,9 @@ final class JdbcCalls implements InvocationHandler {
                             outcome.getMessage(), outcome.getSQLState(), Map.<String, ClientInfoStatus>of(), e)
                     : outcome;
         } finally {
+            session.readTransactionState();
             if (locks) {
-                session.statementDeadline = null;
+                session.endStatement();
                 session.lock.unlock();
             }
         }
@@ -287,25 +284,24 @@ final class JdbcCalls implements InvocationHandler {
             }
             case "commit" -> idle && !session.reported;
             case "clearWarnings", "getWarnings" -> !session.reported;
-            case "setAutoCommit", "setReadOnly", "setTransactionIsolation", "setNetworkTimeout" ->
-                idle || session.reported;
-            default -> false;
+            default ->
+                method.getName().startsWith("set")
+                        && method.getReturnType() == void.class
+                        && (idle || session.reported);
         };
     }
 
     private boolean mayHaveCommitted(Method method, Object @Nullable [] arguments, TransactionState before) {
-        JdbcCalls connection = root();
+
         if (session.standby) {
             return false;
         } else if (isStatement(method.getName())) {
             String text = arguments != null && first(arguments) instanceof String given ? given : sql;
-            return connection.autoCommit && before == TransactionState.IDLE
+            return session.autoCommit && before == TransactionState.IDLE
                     || MAY_COMMIT.matcher(text).find();
         }
         boolean commits = method.getName().equals("commit") || method.getName().equals("setAutoCommit");
-        return commits
-                && before == TransactionState.OPEN
-                && !(connection.readOnly && session.router.connector.enforcesReadOnly());
+        return commits && before == TransactionState.OPEN && !session.connection.hintReadOnly();
     }
 
     /** Leaves the driver's error as it is if the server is still there, as after pg_terminate_backend. */

@@ -28,7 +28,7 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
     static final Map<String, String> OWN_PARAMETERS = new TreeMap<>(Map.of(
             "targetServerType", "primary, secondary or preferSecondary",
             "maxLagBytes", "How far the replay of a standby may be behind the primary",
-            "agentTls", "Whether the agents use HTTPS; by default if sslrootcert is set",
+            "agentTls", "Whether the agents use HTTPS; by default if the servers' certificates are verified",
             "servers", "PostgreSQL servers to query if no agent answers, as host:port,host:port",
             "loginTimeout", "How many seconds to wait for a suitable server"));
 
@@ -61,12 +61,14 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
                 given.put(both[0], both.length == 2 ? decode(both[1], "the value of " + both[0]) : "");
             }
         }
-        boolean hasCa = given.containsKey("sslrootcert");
-        if (hasCa) {
-            // The PostgreSQL driver would otherwise ignore the CA.
-            given.putIfAbsent("sslmode", "verify-full");
+        if (given.containsKey("service")) {
+            throw invalid(
+                    "service is not supported, because the agents choose the server; copy its other parameters into the URL");
         }
-        boolean https = choice(given, "agentTls", Boolean.toString(hasCa), Map.of("true", true, "false", false));
+        boolean verifies = given.containsKey("sslrootcert")
+                || given.getOrDefault("sslmode", "").startsWith("verify-")
+                || Set.of("", "true").contains(given.getOrDefault("ssl", "false"));
+        boolean https = choice(given, "agentTls", Boolean.toString(verifies), Map.of("true", true, "false", false));
         List<URI> uris = new ArrayList<>();
         for (String address : addresses(parts.group(1), DEFAULT_PORT)) {
             URI uri = URI.create((https ? "https://" : "http://") + address + "/");

@@ -137,11 +137,11 @@ final class Router {
         }
     }
 
-    /** Asks the server whether a session is executing something, such as a COPY, that this library does not see. */
+    /** Asks the server whether a session has begun something, such as a COPY, that this library does not see. */
     boolean isBusy(Session session) {
         try (Connector.Link link = connector.open(session.address, true);
                 ResultSet row = link.connection()
-                        .execSQLQuery("select from pg_catalog.pg_stat_activity where state = 'active' and pid = "
+                        .execSQLQuery("select from pg_catalog.pg_stat_activity where state <> 'idle' and pid = "
                                 + session.connection.getBackendPID())) {
             return row.next();
         } catch (SQLException e) {

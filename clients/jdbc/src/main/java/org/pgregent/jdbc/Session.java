@@ -5,6 +5,7 @@ import java.lang.System.Logger.Level;
 import java.sql.ResultSet;
 import java.sql.SQLException;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
@@ -22,6 +23,9 @@ final class Session {
 
     private static final Logger LOG = System.getLogger(Session.class.getName());
 
+    /** After a statement, the application may still read its generated keys, for which the driver needs the session. */
+    private static final long QUIET_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
+
     /** Why a session has ended, if not by an error of its own. */
     enum End {
         CLOSED,
@@ -33,6 +37,7 @@ final class Session {
     static final class Loan {
         private final Thread thread = Thread.currentThread();
         private final long startNanos = System.nanoTime();
+        volatile boolean returning;
     }
 
     final Router router;
@@ -55,6 +60,13 @@ final class Session {
     /** When the running statement times out or was canceled, by {@link System#nanoTime}. */
     volatile @Nullable Long statementDeadline;
 
+    /** The driver does not report this once the session is closed. */
+    volatile boolean autoCommit = true;
+
+    /** A copy, because older drivers report the state only under a lock that a call to a frozen server holds. */
+    private volatile TransactionState transaction = TransactionState.IDLE;
+
+    private volatile @Nullable Long quietAt;
     private final Connector.Link link;
     private final AtomicReference<@Nullable Loan> loan = new AtomicReference<>();
     private final AtomicReference<@Nullable End> end = new AtomicReference<>();
@@ -69,8 +81,12 @@ final class Session {
         checkedAt = router.failures();
         link = router.connector.open(address, false);
         connection = link.connection();
-        try (ResultSet row = connection.execSQLQuery(
-                "select pg_catalog.pg_is_in_recovery(), extract(epoch from pg_catalog.pg_postmaster_start_time())")) {
+        // A session on a standby stays read-only after a promotion, so that no commit on it is ever in doubt.
+        try (ResultSet row = connection.execSQLQuery("""
+                select standby, extract(epoch from pg_catalog.pg_postmaster_start_time()),
+                       case when standby then pg_catalog.set_config('default_transaction_read_only', 'on', false) end
+                from pg_catalog.pg_is_in_recovery() standby
+                """)) {
             row.next();
             standby = row.getBoolean(1);
             serverStart = row.getDouble(2);
@@ -93,7 +109,26 @@ final class Session {
 
     /** Returns whether the server last reported an open transaction. The result is kept after the session is closed. */
     boolean inTransaction() {
-        return connection.getTransactionState() != TransactionState.IDLE;
+        return transaction != TransactionState.IDLE;
+    }
+
+    /** Returns the state of the transaction. Only the holder of {@link #lock} asks the driver. */
+    TransactionState readTransactionState() {
+        if (lock.isHeldByCurrentThread()) {
+            transaction = connection.getTransactionState();
+        }
+        return transaction;
+    }
+
+    void endStatement() {
+        statementDeadline = null;
+        quietAt = System.nanoTime() + QUIET_NANOS;
+    }
+
+    /** Returns whether a pool is initializing the session, or resetting it after a loan. */
+    boolean isBeingPrepared() {
+        Loan current = loan.get();
+        return current == null ? quietAt == null : current.returning;
     }
 
     /** Marks the session as borrowed by this thread. Returns null if it is closed, or must not begin a transaction now. */
@@ -122,6 +157,7 @@ final class Session {
 
     /** The pool may have lent the session again already. */
     void takeBack(Loan returned) {
+        quietAt = System.nanoTime();
         loan.compareAndSet(returned, null);
     }
 
@@ -138,7 +174,10 @@ final class Session {
         return !standby && router.cluster.topology().draining();
     }
 
-    /** While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. */
+    /**
+     * While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. A borrower
+     * that has turned autocommit off is about to begin a transaction.
+     */
     private boolean mustDrain() {
         if (!isDraining() || inTransaction() || isClosed()) {
             return false;
@@ -146,7 +185,8 @@ final class Session {
         Loan current = loan.get();
         return current == null
                 ? !router.cluster.anySession(Session::isLent)
-                : router.cluster.topology().hasDrainedForHalfItsTime(current.startNanos, System.nanoTime());
+                : (autoCommit || unwrapped)
+                        && router.cluster.topology().hasDrainedForHalfItsTime(current.startNanos, System.nanoTime());
     }
 
     /** Called with the lock before each statement, so that no transaction begins on a session that must close. */
@@ -164,9 +204,14 @@ final class Session {
         } else if (router.isLost(this)
                 || deadline != null && System.nanoTime() - deadline > 0 && router.isDown(address)) {
             executor.execute(() -> abort(End.LOST));
-        } else if (!lock.isLocked() && (mustDrain() || needsDrainLockUpdate())) {
+        } else if (!lock.isLocked() && isQuiet() && (mustDrain() || needsDrainLockUpdate())) {
             executor.execute(this::maintainIdle);
         }
+    }
+
+    private boolean isQuiet() {
+        Long at = quietAt;
+        return at == null || System.nanoTime() - at >= 0;
     }
 
     private boolean needsDrainLockUpdate() {
@@ -178,10 +223,13 @@ final class Session {
             return;
         }
         try {
-            if (mustDrain() && !(unwrapped && router.isBusy(this))) {
+            if (mustDrain() && isQuiet() && !(unwrapped && router.isBusy(this))) {
                 closeIfDrained();
             } else if (needsDrainLockUpdate() && !isClosed()) {
+                int applicationsTimeout = connection.getNetworkTimeout();
+                connection.setNetworkTimeout(Runnable::run, router.connector.timeoutSeconds() * 1000);
                 updateDrainLock();
+                connection.setNetworkTimeout(Runnable::run, applicationsTimeout);
             }
         } catch (SQLException e) {
             LOG.log(Level.DEBUG, "The idle connection to " + address + " was lost", e);
@@ -198,11 +246,11 @@ final class Session {
 
     private void updateDrainLock() throws SQLException {
         if (holdsDrainLock != wantsDrainLock()) {
-            String function = holdsDrainLock ? "pg_advisory_unlock_shared" : "pg_advisory_lock_shared";
-            connection
-                    .execSQLQuery("select pg_catalog." + function + "(" + DRAIN_LOCK + ")")
-                    .close();
-            holdsDrainLock = !holdsDrainLock;
+            // Any user can hold the lock exclusively, which must not keep others from connecting.
+            String function = holdsDrainLock ? "pg_advisory_unlock_shared" : "pg_try_advisory_lock_shared";
+            try (ResultSet row = connection.execSQLQuery("select pg_catalog." + function + "(" + DRAIN_LOCK + ")")) {
+                holdsDrainLock = !holdsDrainLock && row.next() && row.getBoolean(1);
+            }
         }
     }
 

@@ -29,7 +29,7 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
 
     private static final System.Logger LOG = System.getLogger(SwitchoverGate.class.getName());
     private static final Class<?>[] CONNECTION = {Connection.class};
-    private static final long DEFAULT_WAIT_SECONDS = 60;
+    private static final long DEFAULT_WAIT_MILLIS = 60_000;
     private static final long POLL_MILLIS = 10;
 
     /** A pool that returns the same closed connection this often does not notice that it is closed. */
@@ -47,7 +47,7 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
     }
 
     /**
-     * Borrows a connection whose session is open. Waits for the end of a drain, but not longer than the pool's login
+     * Borrows a connection whose session is open. Waits for the end of a drain, but not longer than the pool's connection
      * timeout, or 60 s if it has none.
      *
      * @throws SQLException with SQLSTATE {@code 08001} if that time has passed or the thread is interrupted
@@ -153,20 +153,26 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
                 "08001");
     }
 
-    private boolean isOver(long start) throws SQLException {
-        long seconds;
+    /** A pool's login timeout is no use here: it is that of DriverManager, which all pools of the process overwrite. */
+    private boolean isOver(long start) {
+        long millis;
         try {
-            seconds = pool.getLoginTimeout();
-        } catch (UnsupportedOperationException | SQLFeatureNotSupportedException none) {
-            seconds = 0;
+            millis = ((Number) pool.getClass().getMethod("getConnectionTimeout").invoke(pool)).longValue();
+        } catch (ReflectiveOperationException | ClassCastException none) {
+            millis = DEFAULT_WAIT_MILLIS;
         }
-        return System.nanoTime() - start > TimeUnit.SECONDS.toNanos(seconds > 0 ? seconds : DEFAULT_WAIT_SECONDS);
+        return System.nanoTime() - start > TimeUnit.MILLISECONDS.toNanos(millis);
     }
 
     private static Connection lent(Connection pooled, Session session, Session.Loan loan) {
         InvocationHandler calls = (proxy, method, arguments) -> switch (method.getName()) {
             case "equals" -> proxy == arguments[0];
+            case "rollback" -> {
+                // A pool that has discarded the connection refuses this call, and that error would hide the first one.
+                yield session.reported && arguments == null ? null : JdbcCalls.forward(pooled, method, arguments);
+            }
             case "close", "abort" -> {
+                loan.returning = true;
                 try {
                     yield JdbcCalls.forward(pooled, method, arguments);
                 } catch (SQLException e) {

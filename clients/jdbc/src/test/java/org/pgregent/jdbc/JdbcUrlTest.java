@@ -28,17 +28,7 @@ class JdbcUrlTest {
         assertThat(url.route())
                 .isEqualTo(new Route(
                         "my app",
-                        Map.of(
-                                "user",
-                                "app",
-                                "password",
-                                "secret",
-                                "sslrootcert",
-                                "ca.crt",
-                                "sslmode",
-                                "verify-full",
-                                "options",
-                                "-c a=b"),
+                        Map.of("user", "app", "password", "secret", "sslrootcert", "ca.crt", "options", "-c a=b"),
                         Route.Target.SECONDARY,
                         5,
                         List.of()));
@@ -50,6 +40,7 @@ class JdbcUrlTest {
             jdbc:pgregent:app?password=secret                     | must have the form
             jdbc:pgregent://app:secret@db1/app                    | pass credentials as the parameters
             jdbc:pgregent://db1/app?password=secret%              | write % as %25
+            jdbc:pgregent://db1/app?service=app                   | service is not supported
             jdbc:pgregent://db_1/app                              | use the IP address
             jdbc:pgregent://db1/app?targetServerType=any          | [preferSecondary, primary, secondary]
             jdbc:pgregent://db1/app?maxLagBytes=1MB               | whole number

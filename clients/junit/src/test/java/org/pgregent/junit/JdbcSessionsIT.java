@@ -257,18 +257,37 @@ class JdbcSessionsIT {
         ResultSet rows = cursor.executeQuery("SELECT generate_series(1, 9)");
         Connection automatic = connect("");
         Connection idle = connect("");
+        SwitchoverGate gate = new SwitchoverGate(hikari(1));
+        Connection pooled = gate.getConnection();
+        pooled.setAutoCommit(false);
+        query(pooled, "SELECT 1");
         RegentCluster.Node old = pg.primary();
+        Connection reader = connect("targetServerType=secondary");
         old.freeze();
         Map<FutureTask<?>, String> calls = Map.of(
-                inBackground(() -> query(connections.get("statement"), "INSERT INTO notes VALUES ('lost')")), "40001",
-                inBackground(() -> commit(connections.get("commit"))), "08007",
-                inBackground(() -> commit(connections.get("readOnly"))), "40001",
-                inBackground(() -> query(connections.get("sqlCommit"), "SELECT 1; /* now */ COMMIT")), "08007",
-                inBackground(() -> query(connections.get("large"), "SELECT '" + "-".repeat(2_000_000) + "'")), "40001",
-                inBackground(() -> rows.next() && rows.next()), "40001",
-                inBackground(() -> query(automatic, "INSERT INTO notes VALUES ('lost')")), "08007");
+                inBackground(() -> query(connections.get("statement"), "INSERT INTO notes VALUES ('lost')")),
+                "40001",
+                inBackground(() -> commit(connections.get("commit"))),
+                "08007",
+                inBackground(() -> commit(pooled)),
+                "08007",
+                inBackground(() -> commit(connections.get("readOnly"))),
+                "40001",
+                inBackground(() -> query(connections.get("sqlCommit"), "SELECT 1; /* now */ COMMIT")),
+                "08007",
+                inBackground(() -> query(connections.get("large"), "SELECT '" + "-".repeat(2_000_000) + "'")),
+                "40001",
+                inBackground(() -> rows.next() ? rows.next() : null),
+                "40001",
+                inBackground(() -> query(automatic, "INSERT INTO notes VALUES ('lost')")),
+                "08007");
         old.loseMachine();
         calls.forEach((call, state) -> assertEndsWith(state, call));
+        // Spring rolls back after a failed commit, and would report only the error of that.
+        pooled.rollback();
+        gate.close();
+        query(connect(""), "SELECT 1");
+        assertFails("25006", "read-only", () -> query(reader, "INSERT INTO notes VALUES ('promoted')"));
 
         Connection open = connections.get("open");
         while (open.isValid(1)) {
@@ -282,6 +301,8 @@ class JdbcSessionsIT {
         assertFails("08003", "session has ended", open::commit);
         assertThat(open.isClosed()).isTrue();
         assertThat(idle.isValid(1)).isFalse();
+        idle.setSchema("public");
+        assertThat(idle.isReadOnly()).isFalse();
         assertFails("40001", "nothing was committed", () -> query(idle, "SELECT 1"));
     }
 
@@ -410,6 +431,11 @@ class JdbcSessionsIT {
             query(gate, "SELECT 1");
             pg.switchover();
             assertThat(query(gate, "SELECT current_schema")).isEqualTo("pg_catalog");
+            try (Connection connection = gate.getConnection()) {
+                connection.setSchema("public");
+                connection.rollback();
+                assertThat(connection.getSchema()).isEqualTo("pg_catalog");
+            }
         }
     }
 
@@ -428,6 +454,15 @@ class JdbcSessionsIT {
             while (query(gate, "SELECT pg_is_in_recovery()").equals("f")) {
                 Thread.sleep(50);
             }
+        }
+    }
+
+    @Test
+    void aUserWhoHoldsTheDrainsLockKeepsNobodyFromConnecting() throws Exception {
+        asSuperuser("CREATE DATABASE locked");
+        try (Connection holder = DriverManager.getConnection(pg.jdbcUrl("locked"), "app", "secret")) {
+            query(holder, "SELECT pg_advisory_lock(1919248229, 1)");
+            DriverManager.getConnection(pg.jdbcUrl("locked"), "app", "secret").close();
         }
     }
 

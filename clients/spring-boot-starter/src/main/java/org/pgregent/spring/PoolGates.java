@@ -36,6 +36,13 @@ final class PoolGates implements BeanPostProcessor, Ordered {
                 .filter(properties::isWritableProperty)
                 .filter(properties::isReadableProperty)
                 .anyMatch(property -> isOurs(properties.getPropertyValue(property)));
+        // Without autocommit, HikariCP's own queries would leave idle sessions in a transaction, which prevents a
+        // drain.
+        if (ours
+                && properties.isWritableProperty("isolateInternalQueries")
+                && Boolean.FALSE.equals(properties.getPropertyValue("running"))) {
+            properties.setPropertyValue("isolateInternalQueries", true);
+        }
         return ours ? gated(pool) : bean;
     }
 

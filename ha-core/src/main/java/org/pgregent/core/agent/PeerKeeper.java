@@ -23,6 +23,7 @@ final class PeerKeeper {
     private long round;
     private Duration timeout = Duration.ZERO;
     private boolean timedOut;
+    private Optional<Long> raisedNanos = Optional.empty();
 
     PeerKeeper(Peers peers, Clock clock, Runnable waker) {
         this.peers = peers;
@@ -51,7 +52,8 @@ final class PeerKeeper {
 
     /**
      * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake can
-     * take longer than the usual timeout, and each new attempt would begin with another one.
+     * take longer than the usual timeout, and each new attempt would begin with another one. The raised timeout
+     * stays for one ttl, because an election needs several answers in a row.
      */
     private Duration nextTimeout(ClusterView cluster, Settings settings) {
         boolean missed = timedOut
@@ -68,7 +70,11 @@ final class PeerKeeper {
         Duration first = settings.memberTimeout();
         Duration limit = Collections.max(
                 List.of(first.multipliedBy(2), settings.retryTimeout().dividedBy(2)));
-        return missed ? Collections.min(List.of(timeout.multipliedBy(2), limit)) : first;
+        long now = clock.monotonicNanos();
+        raisedNanos = missed
+                ? Optional.of(now)
+                : raisedNanos.filter(at -> now - at < settings.ttl().toNanos());
+        return raisedNanos.isEmpty() ? first : Collections.min(List.of(timeout.multipliedBy(missed ? 2 : 1), limit));
     }
 
     private void answered(long queryRound, List<PeerAnswer> responses) {
