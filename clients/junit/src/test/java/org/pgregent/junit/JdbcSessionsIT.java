@@ -434,7 +434,7 @@ class JdbcSessionsIT {
             try (Connection connection = gate.getConnection()) {
                 connection.setSchema("public");
                 connection.rollback();
-                assertThat(connection.getSchema()).isEqualTo("pg_catalog");
+                assertThat(query(connection, "SELECT current_schema")).isEqualTo("pg_catalog");
             }
         }
     }
