@@ -26,15 +26,20 @@
     <module>dcs-consul</module>
     <module>dcs-kubernetes</module>
     <module>dcs-zookeeper</module>
-    <module>clients/jdbc</module>
+    <module>jdbc/driver</module>
+    <module>jdbc/spring-boot-starter</module>
+    <module>host</module>
+    <module>config</module>
+    <module>rest-api</module>
+    <module>ctl</module>
+    <module>setup</module>
     <module>launcher/agent</module>
-    <module>clients/junit</module>
-    <module>clients/spring-boot-starter</module>
-    <module>launcher/ctl</module>
     <module>launcher/bundle</module>
-    <module>launcher/cluster-tests</module>
-    <module>launcher/bom</module>
-    <module>launcher/bom/check</module>
+    <module>testing/junit</module>
+    <module>testing/spring-boot</module>
+    <module>testing/cluster-tests</module>
+    <module>bom</module>
+    <module>bom/check</module>
     <module>examples</module>
   </modules>
 
@@ -175,9 +180,26 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
-        <artifactId>pgregent-agent</artifactId>
+        <artifactId>pgregent-dcs-testkit</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-config</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-rest-api</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-setup</artifactId>
+        <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
@@ -213,6 +235,11 @@
       <dependency>
         <groupId>org.bouncycastle</groupId>
         <artifactId>bcpkix-jdk18on</artifactId>
+        <version>${bouncycastle.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.bouncycastle</groupId>
+        <artifactId>bcprov-jdk18on</artifactId>
         <version>${bouncycastle.version}</version>
       </dependency>
       <dependency>

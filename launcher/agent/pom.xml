@@ -11,7 +11,7 @@
 
   <artifactId>pgregent-agent</artifactId>
   <name>pgregent :: agent</name>
-  <description>The embeddable agent, with its configuration and REST API</description>
+  <description>The embeddable agent: the public API, and the wiring of the other modules</description>
 
   <properties>
     <module.name>org.pgregent</module.name>
@@ -19,36 +19,12 @@
 
   <dependencies>
     <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-core</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.core</groupId>
-      <artifactId>jackson-databind</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>com.fasterxml.jackson.dataformat</groupId>
-      <artifactId>jackson-dataformat-yaml</artifactId>
-    </dependency>
-    <dependency>
       <groupId>com.google.inject</groupId>
       <artifactId>guice</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.eclipse.jetty</groupId>
-      <artifactId>jetty-http</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.eclipse.jetty</groupId>
-      <artifactId>jetty-io</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.eclipse.jetty</groupId>
-      <artifactId>jetty-server</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.eclipse.jetty</groupId>
-      <artifactId>jetty-util</artifactId>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-config</artifactId>
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
@@ -60,6 +36,10 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-host</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>pgregent-jdbc</artifactId>
     </dependency>
     <dependency>
@@ -67,12 +47,12 @@
       <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.slf4j</groupId>
-      <artifactId>slf4j-api</artifactId>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-rest-api</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.yaml</groupId>
-      <artifactId>snakeyaml</artifactId>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
@@ -90,11 +70,6 @@
       <scope>test</scope>
     </dependency>
     <dependency>
-      <groupId>info.picocli</groupId>
-      <artifactId>picocli</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
       <groupId>org.assertj</groupId>
       <artifactId>assertj-core</artifactId>
       <scope>test</scope>
@@ -107,6 +82,18 @@
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-dcs-testkit</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-config</artifactId>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-rest-api</artifactId>
+      <type>test-jar</type>
       <scope>test</scope>
     </dependency>
   </dependencies>
@@ -124,17 +111,6 @@
             <includeExclusively>true</includeExclusively>
           </parameter>
         </configuration>
-      </plugin>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-jar-plugin</artifactId>
-        <executions>
-          <execution>
-            <goals>
-              <goal>test-jar</goal>
-            </goals>
-          </execution>
-        </executions>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

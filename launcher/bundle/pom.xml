@@ -41,11 +41,6 @@
       <groupId>org.ow2.asm</groupId>
       <artifactId>asm</artifactId>
     </dependency>
-    <!-- Issues certificates, for which the JDK has no API. -->
-    <dependency>
-      <groupId>org.bouncycastle</groupId>
-      <artifactId>bcpkix-jdk18on</artifactId>
-    </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-dcs-spi</artifactId>
@@ -69,6 +64,10 @@
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-ctl</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-setup</artifactId>
     </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
@@ -121,7 +120,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pgregent-agent</artifactId>
+      <artifactId>pgregent-config</artifactId>
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>

@@ -23,10 +23,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.config.ClientGate;
-import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.ConfigCheck;
-import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
@@ -39,20 +36,14 @@ import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
-import org.pgregent.pg.observe.ClusterIdentityFile;
 import org.pgregent.pg.observe.Diagnostics;
-import org.pgregent.pg.observe.EvidenceFile;
-import org.pgregent.pg.observe.HistoryArchiver;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.observe.ReplayedTimeline;
-import org.pgregent.pg.observe.SkippedTimelines;
-import org.pgregent.pg.observe.Slots;
 import org.pgregent.pg.observe.StallWatcher;
 import org.pgregent.pg.observe.StartParameters;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.observe.WalRecords;
-import org.pgregent.pg.observe.WalSenders;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
@@ -60,6 +51,15 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.replication.HistoryArchiver;
+import org.pgregent.pg.replication.SkippedTimelines;
+import org.pgregent.pg.replication.Slots;
+import org.pgregent.pg.replication.WalSenders;
+import org.pgregent.pg.sql.ConfigChanges;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
+import org.pgregent.pg.state.ClusterIdentityFile;
+import org.pgregent.pg.state.EvidenceFile;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -124,7 +124,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 probe::connection,
                 () -> Files.exists(config.dataDir().resolve("standby.signal")));
         ConfigChanges changes = new ConfigChanges(sql);
-        this.files = new PgConfigFiles(config, passwords, new ConfigCheck(programs, config.dataDir()), changes);
+        this.files = new PgConfigFiles(
+                config, passwords, new ConfigCheck(programs, config.dataDir()), changes::lastValidFile);
         this.newCluster = new ClusterBootstrap(
                 config,
                 dataDirectory,

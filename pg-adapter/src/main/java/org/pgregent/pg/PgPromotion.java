@@ -13,15 +13,15 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfigFiles;
-import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.replication.SkippedTimelines;
+import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

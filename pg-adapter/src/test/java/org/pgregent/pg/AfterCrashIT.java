@@ -31,7 +31,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.pg.config.LocalSql;
+import org.pgregent.pg.sql.LocalSql;
 
 /** Tests that PostgreSQL recovers from the states in which a crash or power failure leaves the data directory. */
 @Tag("versions")

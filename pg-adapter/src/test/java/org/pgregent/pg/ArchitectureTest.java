@@ -48,6 +48,12 @@ class ArchitectureTest {
                 .definedBy("org.pgregent.pg.clients")
                 .layer("observe")
                 .definedBy("org.pgregent.pg.observe")
+                .layer("replication")
+                .definedBy("org.pgregent.pg.replication")
+                .layer("state")
+                .definedBy("org.pgregent.pg.state")
+                .layer("sql")
+                .definedBy("org.pgregent.pg.sql")
                 .layer("config")
                 .definedBy("org.pgregent.pg.config")
                 .layer("process")
@@ -60,8 +66,14 @@ class ArchitectureTest {
                 .mayOnlyBeAccessedByLayers("ports")
                 .whereLayer("observe")
                 .mayOnlyBeAccessedByLayers("ports", "copy")
+                .whereLayer("state")
+                .mayOnlyBeAccessedByLayers("ports")
+                .whereLayer("replication")
+                .mayOnlyBeAccessedByLayers("ports", "copy", "observe")
+                .whereLayer("sql")
+                .mayOnlyBeAccessedByLayers("ports", "copy", "observe", "clients", "replication")
                 .whereLayer("config")
-                .mayOnlyBeAccessedByLayers("ports", "copy", "observe", "clients")
+                .mayOnlyBeAccessedByLayers("ports", "copy", "observe", "clients", "replication", "sql")
                 .check(new ClassFileImporter().importPath("target/classes"));
     }
 }

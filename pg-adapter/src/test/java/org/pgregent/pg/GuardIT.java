@@ -27,9 +27,9 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PostgresSettings;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -22,12 +22,12 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.dcs.testkit.FreePorts;
-import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.observe.PgProbe;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.sql.Connections;
 import org.slf4j.LoggerFactory;
 
 /** Checks that the adapter writes the Patroni log lines that monitoring tools search for. */

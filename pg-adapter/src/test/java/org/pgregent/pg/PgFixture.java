@@ -25,7 +25,6 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WaitTimedOut;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Authentication;
 import org.pgregent.pg.config.PgConfig.Bootstrap;
@@ -35,6 +34,7 @@ import org.pgregent.pg.config.PgConfig.Network;
 import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.ServerProcesses;
+import org.pgregent.pg.sql.LocalSql;
 
 /** A PostgreSQL node for tests, with its own directories and a free port. */
 public final class PgFixture implements AutoCloseable {

@@ -45,15 +45,15 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.ConnectionsTest;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
-import org.pgregent.pg.observe.SkippedTimelines;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.replication.SkippedTimelines;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.ConnectionsTest;
+import org.pgregent.pg.sql.LocalSql;
 
 /** Tests {@link PgPostgres} with real PostgreSQL servers. */
 @Tag("ci")

@@ -3,12 +3,12 @@ package org.pgregent.launcher;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
-import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.config.LogConfig;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.host.Signals;
 import org.pgregent.launcher.log.ProgramLog;
 import org.pgregent.launcher.notify.ServiceManager;
 import org.pgregent.launcher.run.NodeLifecycle;
-import org.pgregent.launcher.run.Signals;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -17,12 +17,12 @@ import java.util.Optional;
 import java.util.Properties;
 import java.util.Set;
 import java.util.stream.Collectors;
+import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.model.NumberKey;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.launcher.config.schema.ConfigException;
 import org.pgregent.pg.config.ConnInfo;
-import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.process.UnixSocketFactory;
+import org.pgregent.pg.sql.Connections;
 
 /** Generates a configuration from the settings of a running PostgreSQL server. */
 final class GeneratedConfig {

@@ -3,7 +3,7 @@ package org.pgregent.launcher;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import org.pgregent.launcher.ctl.CtlMain;
+import org.pgregent.ctl.CtlMain;
 import picocli.AutoComplete;
 import picocli.CommandLine;
 

@@ -15,18 +15,18 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.RegentSection;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.schema.Section;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.config.source.EnvironmentVariables;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.RegentSection;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.schema.Section;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.config.source.EnvironmentVariables;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.security.AsUser;
-import org.pgregent.launcher.security.Ownership;
+import org.pgregent.host.AsUser;
+import org.pgregent.host.Jvm;
+import org.pgregent.host.Ownership;
 
 /**
  * Lets an agent started as root continue as the owner of the data directory. That user may be unable to read the

@@ -18,20 +18,20 @@ import java.util.UUID;
 import java.util.concurrent.Callable;
 import java.util.jar.JarEntry;
 import java.util.jar.JarFile;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.source.ConfigSource;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.process.Jvm;
+import org.pgregent.host.AsUser;
+import org.pgregent.host.Jvm;
+import org.pgregent.host.Scratch;
 import org.pgregent.launcher.run.Node;
-import org.pgregent.launcher.scratch.Scratch;
-import org.pgregent.launcher.security.AsUser;
-import org.pgregent.launcher.setup.LoopbackCertificate;
+import org.pgregent.setup.LoopbackCertificate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
@@ -67,7 +67,7 @@ final class WarmUp implements Callable<Integer> {
     private static final List<String> BY_NAME = List.of("org/pgregent/", "org/postgresql/");
 
     private static final List<String> USED_IN_FAILOVER =
-            List.of("org.pgregent.core.", "org.pgregent.pg.", "org.pgregent.dcs.", "org.pgregent.launcher.rest.");
+            List.of("org.pgregent.core.", "org.pgregent.pg.", "org.pgregent.dcs.", "org.pgregent.rest.");
 
     @Override
     public Integer call() throws IOException, InterruptedException {

@@ -23,81 +23,77 @@ import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.pgregent.PgRegent;
-import org.pgregent.launcher.ctl.CtlMain;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.ctl.CtlMain;
+import org.pgregent.host.Jvm;
+import org.pgregent.rest.RestApi;
+import org.pgregent.setup.InitCommand;
 
-/** Checks the dependencies of the modules agent, ctl and bundle. To allow a new dependency, add it here first. */
+/** Checks the dependencies of the modules above ha-core and the adapter. To allow a new dependency, add it here first. */
 class ArchitectureTest {
 
-    private static final JavaClasses ALL = modulesOf(PgRegent.class, CtlMain.class, Main.class);
+    private static final JavaClasses ALL = modulesOf(
+            Jvm.class,
+            LauncherConfig.class,
+            RestApi.class,
+            PgRegent.class,
+            CtlMain.class,
+            InitCommand.class,
+            Main.class);
 
     private static final String API = "org.pgregent";
     private static final String MAIN = "org.pgregent.launcher";
-    private static final String CONFIG = MAIN + ".config";
+    private static final String CONFIG = API + ".config";
     private static final String SCHEMA = CONFIG + ".schema";
     private static final String SOURCE = CONFIG + ".source";
-    private static final String CTL = MAIN + ".ctl";
+    private static final String CTL = API + ".ctl";
     private static final String CTL_CLIENT = CTL + ".client";
     private static final String CONSOLE = CTL + ".console";
     private static final String ROLLOUT = CTL + ".rollout";
     private static final String DEMO = MAIN + ".demo";
     private static final String LOG = MAIN + ".log";
     private static final String NOTIFY = MAIN + ".notify";
-    private static final String PLUGIN = MAIN + ".plugin";
-    private static final String PROCESS = MAIN + ".process";
-    private static final String REST = MAIN + ".rest";
+    private static final String PLUGIN = CONFIG + ".plugin";
+    private static final String HOST = API + ".host";
+    private static final String REST = API + ".rest";
     private static final String REST_CLIENT = REST + ".client";
     private static final String METRICS = REST + ".metrics";
     private static final String HEALTH = REST + ".health";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
-    private static final String SCRATCH = MAIN + ".scratch";
-    private static final String SECURITY = MAIN + ".security";
-    private static final String SETUP = MAIN + ".setup";
+
+    private static final String SETUP = API + ".setup";
 
     /** For each package, the other packages of these modules that it may use. */
     private static final Map<String, List<String>> MAY_USE = Map.ofEntries(
-            // Packages of the module launcher/agent.
-            entry(SCRATCH, List.of()),
-            entry(SECURITY, List.of()),
+            entry(HOST, List.of()),
+            // Packages of the module config.
             entry(SCHEMA, List.of()),
-            entry(PLUGIN, List.of(SCHEMA, SECURITY)),
+            entry(PLUGIN, List.of(SCHEMA, HOST)),
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
-            entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN, SECURITY)),
+            entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN, HOST)),
+            // Packages of the module rest-api.
             entry(STATUS, List.of()),
-            entry(HEALTH, List.of(STATUS, SECURITY)),
+            entry(HEALTH, List.of(STATUS, CONFIG)),
             entry(METRICS, List.of(STATUS, HEALTH)),
             entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH)),
             entry(REST_CLIENT, List.of(REST, STATUS)),
-            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, SECURITY, REST, REST_CLIENT, METRICS, HEALTH)),
-            entry(API, List.of(RUN, SCHEMA)),
-            // Packages of the module launcher/ctl.
+            // Packages of the modules ctl and setup.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
-            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, RUN)),
+            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, HOST)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
             entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST_CLIENT, HEALTH)),
+            entry(SETUP, List.of(HOST, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
+            // Packages of the module launcher/agent.
+            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, HOST, REST, REST_CLIENT, METRICS, HEALTH)),
+            entry(API, List.of(RUN, SCHEMA)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
-            entry(PROCESS, List.of(RUN, SECURITY)),
             entry(LOG, List.of(CONFIG, REST)),
-            entry(SETUP, List.of(SCRATCH, CONFIG, SCHEMA, SOURCE, SECURITY, CTL_CLIENT, PROCESS, CONSOLE)),
-            entry(DEMO, List.of(PROCESS, SCRATCH, SECURITY)),
+            entry(DEMO, List.of(HOST)),
             entry(
                     MAIN,
-                    List.of(
-                            CONFIG,
-                            SCHEMA,
-                            SOURCE,
-                            PLUGIN,
-                            SECURITY,
-                            REST_CLIENT,
-                            RUN,
-                            CTL,
-                            DEMO,
-                            LOG,
-                            NOTIFY,
-                            PROCESS,
-                            SCRATCH,
-                            SETUP)));
+                    List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, HOST, REST_CLIENT, RUN, CTL, DEMO, LOG, NOTIFY, SETUP)));
 
     @Test
     void freeSpaceIsMeasuredWithoutTheMountTable() {
@@ -122,9 +118,10 @@ class ArchitectureTest {
                 .that()
                 .resideInAPackage(user)
                 .should()
-                .onlyDependOnClassesThat(resideOutsideOfPackages(API, MAIN + "..")
-                        .or(resideInAnyPackage(
-                                Stream.concat(Stream.of(user), used.stream()).toArray(String[]::new))))
+                .onlyDependOnClassesThat(
+                        resideOutsideOfPackages(MAY_USE.keySet().toArray(String[]::new))
+                                .or(resideInAnyPackage(Stream.concat(Stream.of(user), used.stream())
+                                        .toArray(String[]::new))))
                 .check(ALL));
     }
 
@@ -181,7 +178,7 @@ class ArchitectureTest {
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage("picocli..", "ch.qos.logback..")
-                .check(modulesOf(PgRegent.class));
+                .check(modulesOf(Jvm.class, LauncherConfig.class, RestApi.class, PgRegent.class));
     }
 
     @Test

@@ -103,10 +103,40 @@ class ClassPathTest {
         }
     }
 
+    /** The top-level directories, from the bottom up. Test dependencies count too. */
+    @Test
+    void noDependencyBetweenDirectoriesPointsUp() throws IOException {
+        List<String> order = List.of(
+                "dcs-spi dcs-testkit dcs-consul dcs-etcd dcs-kubernetes dcs-zookeeper ha-core pg-adapter jdbc host config rest-api ctl setup launcher examples testing bom"
+                        .split(" "));
+        Map<String, Integer> levels = new TreeMap<>();
+        Map<String, List<String>> uses = new TreeMap<>();
+        try (Stream<Path> poms = Files.find(ROOT, 3, (file, attributes) -> file.endsWith("pom.xml"))) {
+            for (Path pom : poms.filter(file -> !file.getParent().equals(ROOT)
+                            && !ROOT.relativize(file).startsWith("target"))
+                    .toList()) {
+                List<String> artifacts = Pattern.compile("<artifactId>(pgregent-(?!parent|bom<)[^<]+)")
+                        .matcher(Files.readString(pom))
+                        .results()
+                        .map(found -> found.group(1))
+                        .toList();
+                String directory = ROOT.relativize(pom).getName(0).toString();
+                assertThat(order).contains(directory);
+                if (!directory.equals("bom")) {
+                    levels.put(artifacts.get(0), order.indexOf(directory));
+                    uses.put(artifacts.get(0), artifacts);
+                }
+            }
+        }
+        assertThat(uses).containsKey("pgregent-agent");
+        uses.forEach(
+                (user, used) -> assertThat(used).as(user).allMatch(other -> levels.get(other) <= levels.get(user)));
+    }
+
     /** An application that imports the BOM would also get the versions that its parent or its imports manage. */
     @Test
     void theBomManagesOnlyOurOwnArtifacts() throws IOException {
-        String bom = Files.readString(ROOT.resolve("launcher/bom/pom.xml"));
+        String bom = Files.readString(ROOT.resolve("bom/pom.xml"));
         assertThat(bom)
                 .doesNotContain("<parent>", "<scope>import")
                 .doesNotContainPattern("<dependency>\\s*+(?!<groupId>org\\.pgregent<)");

@@ -16,6 +16,13 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.StubProvider;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.config.source.EffectiveConfig;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
@@ -23,13 +30,6 @@ import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.config.source.EffectiveConfig;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.plugin.StubProvider;
 
 class ConfigCommandsTest {
 

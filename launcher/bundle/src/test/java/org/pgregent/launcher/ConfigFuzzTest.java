@@ -17,18 +17,18 @@ import java.util.Random;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.config.HostCheck;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.StubProvider;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.schema.Key;
+import org.pgregent.config.schema.Schema;
+import org.pgregent.config.source.ConfigDiff;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.config.source.EffectiveConfig;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.config.HostCheck;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.schema.Key;
-import org.pgregent.launcher.config.schema.Schema;
-import org.pgregent.launcher.config.source.ConfigDiff;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.config.source.EffectiveConfig;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.plugin.StubProvider;
 
 /**
  * Fuzzes the configuration parser. Any input must yield a valid configuration or readable error messages, never a stack

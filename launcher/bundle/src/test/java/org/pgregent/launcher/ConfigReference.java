@@ -5,9 +5,9 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
-import org.pgregent.launcher.config.schema.Key;
-import org.pgregent.launcher.config.schema.Schema;
-import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.schema.Key;
+import org.pgregent.config.schema.Schema;
 
 /** Generates the configuration reference, docs/configuration.md, from the schema. */
 final class ConfigReference {

@@ -7,8 +7,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.schema.ConfigException;
 
 /**
  * Checks that docs/configuration.md matches the schema. After changing the schema, run {@code bin/dev/write-reference},

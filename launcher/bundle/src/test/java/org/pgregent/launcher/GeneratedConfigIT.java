@@ -12,9 +12,9 @@ import org.assertj.core.api.InstanceOfAssertFactories;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.config.schema.ConfigException;
 import org.pgregent.dcs.testkit.TestedPostgres;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.security.AsUser;
+import org.pgregent.host.AsUser;
 import org.pgregent.pg.config.ConnInfo;
 
 @Tag("ci")

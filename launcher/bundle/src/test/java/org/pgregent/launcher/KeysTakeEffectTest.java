@@ -8,14 +8,14 @@ import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.schema.Key;
-import org.pgregent.launcher.config.schema.Kind;
-import org.pgregent.launcher.config.schema.Schema;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.plugin.StubProvider;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.StubProvider;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.schema.Key;
+import org.pgregent.config.schema.Kind;
+import org.pgregent.config.schema.Schema;
 
 /**
  * Checks the schema against the parser: a key marked as used must change the parsed configuration, and a key marked as

@@ -7,8 +7,8 @@ import java.nio.charset.StandardCharsets;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.agent.Agent;
+import org.pgregent.host.Jvm;
 import org.pgregent.launcher.log.ProgramLog;
-import org.pgregent.launcher.process.Jvm;
 import org.slf4j.LoggerFactory;
 
 /** Checks that the exit code is nonzero if log lines were lost. */

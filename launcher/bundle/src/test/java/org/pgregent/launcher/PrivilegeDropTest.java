@@ -11,13 +11,13 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.plugin.ProviderCatalog;
-import org.pgregent.launcher.plugin.StubProvider;
-import org.pgregent.launcher.security.AsUser;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.plugin.StubProvider;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.host.AsUser;
 
 class PrivilegeDropTest {
 

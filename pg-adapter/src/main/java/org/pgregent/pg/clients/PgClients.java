@@ -12,10 +12,10 @@ import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
 
 /** The poolers of this node and the client sessions of its PostgreSQL. Thread-safe. */
 public final class PgClients implements Clients, AutoCloseable {

@@ -17,7 +17,7 @@ import org.pgregent.pg.process.DataDirectory;
  * Finds pg_hba.conf rules that need cleartext passwords. Also sets require_auth so that the agent's connections never
  * send one, because another program that listens on PostgreSQL's port could otherwise request and read it.
  */
-final class CleartextAuth {
+public final class CleartextAuth {
 
     private static final String KEY = "require_auth";
 
@@ -34,7 +34,7 @@ final class CleartextAuth {
     private CleartextAuth() {}
 
     /** Describes the first rule that needs a cleartext password or cannot be analyzed; empty if there is none. */
-    static Optional<String> neededBy(String rules, String source) {
+    public static Optional<String> neededBy(String rules, String source) {
         List<String> lines = rules.lines().toList();
         StringBuilder rule = new StringBuilder();
         int first = 0;
@@ -55,7 +55,7 @@ final class CleartextAuth {
         return Optional.empty();
     }
 
-    static Optional<String> neededBy(Path file) {
+    public static Optional<String> neededBy(Path file) {
         try {
             return neededBy(ConfFile.read(file), file.toString());
         } catch (IOException e) {
@@ -64,7 +64,7 @@ final class CleartextAuth {
     }
 
     /** Describes why the local server's hba_file may need a cleartext password; empty if it does not. */
-    static Optional<String> neededLocally(PgConfig.Directories directories) {
+    public static Optional<String> neededLocally(PgConfig.Directories directories) {
         Path conf = directories.configDir().resolve(directories.confName() + ".conf");
         Optional<String> rules = new ConfFile(conf).value("hba_file");
         return rules.isPresent() ? neededBy(Path.of(rules.get())) : Optional.of(conf + " does not set hba_file");
@@ -97,7 +97,7 @@ final class CleartextAuth {
         return NON_CLEARTEXT_METHODS.contains(method) ? Optional.empty() : Optional.of("the method '" + method + "'");
     }
 
-    static Credentials refuseCleartext(Credentials user) {
+    public static Credentials refuseCleartext(Credentials user) {
         if (user.password().isEmpty() || user.options().containsKey(KEY)) {
             return user;
         }
@@ -106,7 +106,7 @@ final class CleartextAuth {
         return new Credentials(user.username(), user.password(), options);
     }
 
-    static PgConfig.Authentication refuseCleartext(PgConfig.Authentication users) {
+    public static PgConfig.Authentication refuseCleartext(PgConfig.Authentication users) {
         return new PgConfig.Authentication(
                 refuseCleartext(users.superuser()),
                 refuseCleartext(users.replication()),

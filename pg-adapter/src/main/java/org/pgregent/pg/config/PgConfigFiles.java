@@ -42,7 +42,7 @@ public final class PgConfigFiles {
     private volatile PgConfig config;
     private final PgPass passwords;
     private final ConfigCheck check;
-    private final ConfigChanges changes;
+    private final RunningServer server;
     private final ConfigBackups backups;
     private final Path dataDir;
     private final ConfFile conf;
@@ -54,11 +54,16 @@ public final class PgConfigFiles {
     private volatile boolean reloadIgnored;
     private Optional<String> loggedCleartextReason = Optional.empty();
 
-    public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check, ConfigChanges changes) {
+    /** Supplies the parameters that the server is running with, as the text of a configuration file. */
+    public interface RunningServer {
+        Optional<String> lastValidFile(Deadline deadline) throws InterruptedException;
+    }
+
+    public PgConfigFiles(PgConfig config, PgPass passwords, ConfigCheck check, RunningServer server) {
         this.config = config;
         this.passwords = passwords;
         this.check = check;
-        this.changes = changes;
+        this.server = server;
         this.backups = new ConfigBackups(config.directories());
         this.dataDir = config.dataDir();
         Path configDir = config.directories().configDir();
@@ -259,7 +264,7 @@ public final class PgConfigFiles {
      */
     private ConfigPlan withLastValid(ConfigPlan plan, Deadline deadline) throws IOException, InterruptedException {
         Path file = base.resolveSibling(LAST_VALID);
-        Optional<String> text = changes.lastValidFile(deadline);
+        Optional<String> text = server.lastValidFile(deadline);
         if (text.isPresent()) {
             AtomicFiles.write(file, text.get(), backups.mode());
         }

@@ -1,2 +1,2 @@
-/** PostgreSQL's configuration files, users and connections. Internal API. */
+/** PostgreSQL's configuration files, password files and connection strings. Internal API. */
 package org.pgregent.pg.config;

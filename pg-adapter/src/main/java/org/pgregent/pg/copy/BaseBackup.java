@@ -15,7 +15,6 @@ import java.util.regex.Pattern;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConnInfo;
-import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.Commands;
@@ -24,6 +23,7 @@ import org.pgregent.pg.process.DataDirectoryMarkers.Phase;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

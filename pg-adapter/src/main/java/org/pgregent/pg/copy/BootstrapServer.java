@@ -14,7 +14,6 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -28,6 +27,7 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.sql.Connections;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

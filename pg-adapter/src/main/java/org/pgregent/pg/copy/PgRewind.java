@@ -21,8 +21,6 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConnInfo;
-import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -34,6 +32,8 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -24,8 +24,6 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.Connections;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.observe.WalRecords;
@@ -34,6 +32,8 @@ import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

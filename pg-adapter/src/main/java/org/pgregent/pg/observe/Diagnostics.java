@@ -5,8 +5,9 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.replication.WalSenders;
+import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -21,7 +21,6 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.config.ConfigChanges;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.SecretMasking;
@@ -34,6 +33,7 @@ import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.sql.ConfigChanges;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

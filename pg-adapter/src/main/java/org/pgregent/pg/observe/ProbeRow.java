@@ -22,8 +22,8 @@ import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.GucType;
 import org.pgregent.pg.config.Gucs;
-import org.pgregent.pg.config.LocalSql;
 import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.sql.LocalSql;
 
 public record ProbeRow(
         Role role,

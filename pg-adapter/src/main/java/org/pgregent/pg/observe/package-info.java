@@ -1,2 +1,2 @@
-/** Observes the local server: its state, timelines, WAL and slots. Internal API. */
+/** Observes the local server, and changes nothing: its state, timelines and WAL. Internal API. */
 package org.pgregent.pg.observe;

@@ -18,10 +18,10 @@ import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.PgFixture;
-import org.pgregent.pg.config.Connections;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.config.PoolerConfig;
+import org.pgregent.pg.sql.Connections;
 
 /** Tests the console commands on a real PgBouncer, which needs no PostgreSQL for them. */
 @Tag("ci")

@@ -21,6 +21,9 @@ import org.pgregent.pg.copy.Initdb;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.ConfigChanges;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
 
 class PgConfigFilesTest {
 
@@ -44,7 +47,7 @@ class PgConfigFilesTest {
                 new ConfigChanges(new LocalSql(
                         new Connections(config, new PgPass(config.directories(), config.authentication())),
                         Optional::empty,
-                        () -> false)));
+                        () -> false))::lastValidFile);
     }
 
     @Test

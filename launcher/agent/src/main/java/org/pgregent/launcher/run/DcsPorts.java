@@ -3,11 +3,11 @@ package org.pgregent.launcher.run;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.time.Duration;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.schema.ConfigException;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
 
 /** Checks the ports of an embedded DCS server, which binds them in the background and retries indefinitely. */
 final class DcsPorts {

@@ -7,11 +7,11 @@ import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import org.pgregent.launcher.config.ConfigReloader;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.config.source.ConfigSource;
-import org.pgregent.launcher.config.source.LegacyLayouts;
+import org.pgregent.config.ConfigReloader;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.config.source.LegacyLayouts;
 
 /** The configuration sources of an embedded agent: files and maps, of which later ones take precedence. Immutable. */
 public final class EmbeddedConfig {

@@ -5,15 +5,15 @@ import java.io.UncheckedIOException;
 import java.net.URI;
 import java.util.List;
 import java.util.function.Consumer;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.RestConfig;
+import org.pgregent.config.plugin.ProviderCatalog;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.jdbc.Cluster;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.RestConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.config.schema.Document;
-import org.pgregent.launcher.plugin.ProviderCatalog;
 
 /**
  * The implementation behind {@link org.pgregent.PgRegent}: an agent that handles no signals, does not

@@ -14,8 +14,8 @@ import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.ServiceRegistry;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.launcher.rest.metrics.Meters;
-import org.pgregent.launcher.rest.metrics.Meters.Meter;
+import org.pgregent.rest.metrics.Meters;
+import org.pgregent.rest.metrics.Meters.Meter;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -1,6 +1,6 @@
 package org.pgregent.launcher.run;
 
-import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.config.schema.ConfigException;
 
 /** A service that runs until it is stopped: either a regular node or a witness. */
 public interface NodeLifecycle {

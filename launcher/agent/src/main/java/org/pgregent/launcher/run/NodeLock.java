@@ -10,8 +10,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
-import org.pgregent.launcher.config.StateDirectory;
-import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.config.StateDirectory;
+import org.pgregent.config.schema.ConfigException;
 
 /**
  * A file lock that allows only one agent per state directory. Two agents would share a DCS session and consume each

@@ -10,8 +10,8 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
-import org.pgregent.launcher.config.StateDirectory;
-import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.config.StateDirectory;
+import org.pgregent.config.schema.ConfigException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -3,13 +3,13 @@ package org.pgregent.launcher.run;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
+import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.WitnessConfig;
+import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.launcher.config.LauncherConfig;
-import org.pgregent.launcher.config.WitnessConfig;
-import org.pgregent.launcher.config.schema.ConfigException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

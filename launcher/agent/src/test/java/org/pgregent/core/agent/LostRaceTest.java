@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
+import org.pgregent.config.LogCapture;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
@@ -33,7 +34,6 @@ import org.pgregent.core.port.Tasks;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
-import org.pgregent.launcher.LogCapture;
 import org.pgregent.pg.process.BootClock;
 
 /**

@@ -18,6 +18,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.pgregent.config.LogCapture;
+import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.NodeName;
@@ -27,9 +29,7 @@ import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.FaultyDcs;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
-import org.pgregent.launcher.LogCapture;
-import org.pgregent.launcher.config.schema.ConfigException;
-import org.pgregent.launcher.rest.client.HttpPeers;
+import org.pgregent.rest.client.HttpPeers;
 
 class DuplicateNameCheckTest {
 

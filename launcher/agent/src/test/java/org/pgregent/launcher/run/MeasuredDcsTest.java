@@ -6,10 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
+import org.pgregent.config.LogCapture;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
-import org.pgregent.launcher.LogCapture;
-import org.pgregent.launcher.rest.metrics.Meters;
+import org.pgregent.rest.metrics.Meters;
 
 class MeasuredDcsTest {
 

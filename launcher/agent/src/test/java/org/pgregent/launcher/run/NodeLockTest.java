@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.launcher.config.schema.ConfigException;
+import org.pgregent.config.schema.ConfigException;
 
 class NodeLockTest {
 

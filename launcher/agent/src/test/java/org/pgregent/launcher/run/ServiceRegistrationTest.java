@@ -14,6 +14,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.pgregent.config.LogCapture;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Tags;
@@ -21,7 +22,6 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Service;
 import org.pgregent.dcs.spi.ServiceRegistry;
-import org.pgregent.launcher.LogCapture;
 
 @Timeout(60)
 class ServiceRegistrationTest {

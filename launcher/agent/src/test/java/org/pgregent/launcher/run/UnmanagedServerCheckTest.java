@@ -18,7 +18,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Postgres;
-import org.pgregent.launcher.rest.Statuses;
+import org.pgregent.rest.Statuses;
 
 class UnmanagedServerCheckTest {
 

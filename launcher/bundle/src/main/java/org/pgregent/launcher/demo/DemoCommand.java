@@ -11,9 +11,9 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.scratch.Scratch;
-import org.pgregent.launcher.security.AsUser;
+import org.pgregent.host.AsUser;
+import org.pgregent.host.Jvm;
+import org.pgregent.host.Scratch;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 

@@ -17,10 +17,10 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.process.Jvm;
-import org.pgregent.launcher.scratch.LocalProcesses;
-import org.pgregent.launcher.scratch.Scratch;
-import org.pgregent.launcher.security.AsUser;
+import org.pgregent.host.AsUser;
+import org.pgregent.host.Jvm;
+import org.pgregent.host.LocalProcesses;
+import org.pgregent.host.Scratch;
 
 /**
  * A cluster on this machine, in a temporary directory, with one agent process and one PostgreSQL per node. If a test

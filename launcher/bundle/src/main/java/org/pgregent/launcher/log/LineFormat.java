@@ -7,10 +7,10 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.function.Function;
 import java.util.regex.Pattern;
+import org.pgregent.config.LogConfig;
+import org.pgregent.config.LogFormat;
+import org.pgregent.config.LogFormat.Part;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.config.LogFormat;
-import org.pgregent.launcher.config.LogFormat.Part;
 
 /** Formats a log event as Patroni does: with a Python {@code %(name)s} pattern or as JSON. */
 public final class LineFormat {

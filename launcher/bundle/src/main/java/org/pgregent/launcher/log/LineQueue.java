@@ -9,7 +9,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.IntConsumer;
-import org.pgregent.launcher.rest.LogBacklog;
+import org.pgregent.rest.LogBacklog;
 
 /**
  * Writes log lines on the thread of Logback's asynchronous appender, so that a full disk or a stalled reader of

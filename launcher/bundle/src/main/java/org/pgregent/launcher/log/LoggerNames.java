@@ -14,19 +14,19 @@ final class LoggerNames {
         JAVA_LOGGERS.put("patroni", OURS);
         JAVA_LOGGERS.put("patroni.ha", OURS + ".core");
         JAVA_LOGGERS.put("patroni.quorum", OURS + ".core");
-        JAVA_LOGGERS.put("patroni.api", OURS + ".launcher.rest");
-        JAVA_LOGGERS.put("patroni.config", OURS + ".launcher.config");
+        JAVA_LOGGERS.put("patroni.api", OURS + ".rest");
+        JAVA_LOGGERS.put("patroni.config", OURS + ".config");
         JAVA_LOGGERS.put("patroni.postgresql", OURS + ".pg");
         JAVA_LOGGERS.put("patroni.postmaster", OURS + ".pg");
         JAVA_LOGGERS.put("patroni.watchdog", OURS + ".pg.GuardProcess");
-        JAVA_LOGGERS.put("patroni.request", OURS + ".launcher.rest.client.HttpPeers");
+        JAVA_LOGGERS.put("patroni.request", OURS + ".rest.client.HttpPeers");
         JAVA_LOGGERS.put("patroni.dcs", OURS + ".dcs");
         JAVA_LOGGERS.put("patroni.dcs.consul", OURS + ".dcs.consul");
         JAVA_LOGGERS.put("patroni.dcs.etcd", OURS + ".dcs.etcd");
         JAVA_LOGGERS.put("patroni.dcs.etcd3", OURS + ".dcs.etcd");
         JAVA_LOGGERS.put("patroni.dcs.zookeeper", OURS + ".dcs.zookeeper");
         // Python client libraries map to the pgregent code that uses the equivalent Java client.
-        JAVA_LOGGERS.put("urllib3", OURS + ".launcher.rest.client.HttpPeers");
+        JAVA_LOGGERS.put("urllib3", OURS + ".rest.client.HttpPeers");
         JAVA_LOGGERS.put("etcd", OURS + ".dcs.etcd");
         JAVA_LOGGERS.put("consul", OURS + ".dcs.consul");
         JAVA_LOGGERS.put("kazoo", OURS + ".dcs.zookeeper");

@@ -13,8 +13,8 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import org.pgregent.launcher.config.LogConfig;
-import org.pgregent.launcher.rest.LogBacklog;
+import org.pgregent.config.LogConfig;
+import org.pgregent.rest.LogBacklog;
 import org.slf4j.LoggerFactory;
 import org.slf4j.bridge.SLF4JBridgeHandler;
 

@@ -12,7 +12,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.pgregent.launcher.rest.LogBacklog;
+import org.pgregent.rest.LogBacklog;
 
 /** Tests the asynchronous log queue, which keeps logging threads from blocking on the log file. */
 @Timeout(60)

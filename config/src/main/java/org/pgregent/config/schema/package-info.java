@@ -1,0 +1,5 @@
+/** Describes and validates every configuration key. Internal API. */
+@NullMarked
+package org.pgregent.config.schema;
+
+import org.jspecify.annotations.NullMarked;

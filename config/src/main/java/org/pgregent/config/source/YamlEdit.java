@@ -1,0 +1,44 @@
+package org.pgregent.config.source;
+
+import java.io.StringReader;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.cluster.Json;
+import org.yaml.snakeyaml.Yaml;
+import org.yaml.snakeyaml.nodes.MappingNode;
+import org.yaml.snakeyaml.nodes.Node;
+import org.yaml.snakeyaml.nodes.NodeTuple;
+import org.yaml.snakeyaml.nodes.ScalarNode;
+
+/** Changes single values in the text of a valid YAML file, and keeps its comments and its layout. */
+public final class YamlEdit {
+
+    private YamlEdit() {}
+
+    /** Replaces the scalar at the path with a string or a number. The text is unchanged if it has no such scalar. */
+    public static String replace(String text, List<String> path, Object value) {
+        Optional<Node> node = Optional.ofNullable(new Yaml().compose(new StringReader(text)));
+        for (String key : path) {
+            node = node.flatMap(parent -> child(parent, key));
+        }
+        return node.filter(ScalarNode.class::isInstance)
+                .map(scalar -> text.substring(
+                                0,
+                                text.offsetByCodePoints(0, scalar.getStartMark().getIndex()))
+                        + Json.spaced(value)
+                        + text.substring(
+                                text.offsetByCodePoints(0, scalar.getEndMark().getIndex())))
+                .orElse(text);
+    }
+
+    /** Of several equal keys, the last one counts. */
+    private static Optional<Node> child(Node parent, String key) {
+        return parent instanceof MappingNode mapping
+                ? mapping.getValue().stream()
+                        .filter(entry -> entry.getKeyNode() instanceof ScalarNode name
+                                && name.getValue().equals(key))
+                        .map(NodeTuple::getValueNode)
+                        .reduce((first, last) -> last)
+                : Optional.empty();
+    }
+}

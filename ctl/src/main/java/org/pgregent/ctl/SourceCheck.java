@@ -1,0 +1,94 @@
+package org.pgregent.ctl;
+
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Properties;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.ctl.client.Member;
+import org.pgregent.dcs.spi.HostPort;
+
+/** Finds out whether the primary has diverged from the server that is to become its source. */
+final class SourceCheck {
+
+    private static final String USER = "postgresql.authentication.replication.";
+
+    private final ClientConfig config;
+
+    private boolean diverged;
+
+    SourceCheck(ClientConfig config) {
+        this.config = config;
+    }
+
+    /** Whether a warning has said that commits are lost. */
+    boolean foundDivergence() {
+        return diverged;
+    }
+
+    Optional<String> warning(HostPort source, Member primary) {
+        Optional<Long> timeline = primary.text("timeline").map(Long::parseLong);
+        if (config.text(USER + "username").isEmpty() || timeline.isEmpty()) {
+            return Optional.empty();
+        }
+        try (Connection connection = connect(source);
+                Statement statement = connection.createStatement()) {
+            // A standby is still to be promoted, with all WAL that it receives until then.
+            if (value(statement, "SHOW transaction_read_only", 1).equals("on")) {
+                return Optional.empty();
+            }
+            diverged = true;
+            long its = Long.parseLong(value(statement, "IDENTIFY_SYSTEM", 2));
+            String fork = its <= timeline.get()
+                    ? ""
+                    : value(statement, "TIMELINE_HISTORY " + its, 2)
+                            .lines()
+                            .map(line -> line.split("\\s+"))
+                            .filter(fields -> fields.length > 1
+                                    && fields[0].equals(timeline.get().toString()))
+                            .map(fields -> " since " + fields[1])
+                            .findFirst()
+                            .orElse("");
+            return Optional.of(
+                    ("the source %s already accepts writes, so it has diverged from this cluster%s. This cluster's later commits are lost"
+                                    + " when its nodes are rewound. If the source was promoted in a drill, make it a standby of this cluster first.")
+                            .formatted(source, fork));
+        } catch (SQLException e) {
+            return Optional.of("the source " + source + " was not checked: " + e.getMessage());
+        }
+    }
+
+    private Connection connect(HostPort source) throws SQLException {
+        Properties properties = new Properties();
+        properties.putAll(Map.of(
+                "PGHOST", source.host(),
+                "PGPORT", Integer.toString(source.port()),
+                "replication", "true",
+                "assumeMinServerVersion", "10",
+                "preferQueryMode", "simple",
+                "connectTimeout", "5",
+                "socketTimeout", "10"));
+        config.text(USER + "username").ifPresent(name -> properties.put("user", name));
+        for (String key : List.of("password", "sslmode", "sslrootcert")) {
+            config.text(USER + key).ifPresent(value -> properties.put(key, value));
+        }
+        // Whoever listens at that address must not get the password in clear text.
+        Optional.of(config.text(USER + "require_auth").orElse("!password"))
+                .filter(methods -> !methods.isEmpty())
+                .ifPresent(methods -> properties.put("requireAuth", methods));
+        config.text(USER + "channel_binding").ifPresent(value -> properties.put("channelBinding", value));
+        return DriverManager.getConnection("jdbc:postgresql:postgres", properties);
+    }
+
+    private static String value(Statement statement, String command, int column) throws SQLException {
+        try (ResultSet row = statement.executeQuery(command)) {
+            row.next();
+            return row.getString(column);
+        }
+    }
+}

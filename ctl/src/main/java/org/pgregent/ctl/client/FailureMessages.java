@@ -1,0 +1,17 @@
+package org.pgregent.ctl.client;
+
+public final class FailureMessages {
+
+    private FailureMessages() {}
+
+    /** Returns the first message among the causes, or else the class name: HttpClient often sets no message. */
+    public static String of(Throwable failure) {
+        String message = failure.getMessage();
+        if (message != null && !message.isBlank()) {
+            return message;
+        }
+        return failure.getCause() == null || failure.getCause() == failure
+                ? failure.getClass().getSimpleName().replaceFirst("Exception$", "")
+                : of(failure.getCause());
+    }
+}

@@ -1,0 +1,161 @@
+package org.pgregent.ctl.client;
+
+import java.io.ByteArrayOutputStream;
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.HttpURLConnection;
+import java.net.URI;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpRequest.BodyPublisher;
+import java.net.http.HttpRequest.BodyPublishers;
+import java.net.http.HttpResponse;
+import java.net.http.HttpTimeoutException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Base64;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import javax.net.ssl.SSLContext;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.rest.client.BoundedBodySubscriber;
+import org.pgregent.rest.client.RestRequests;
+
+/** Calls the members over HTTP, with the credentials and the certificate from the {@code ctl} configuration section. */
+public final class HttpMemberApi implements MemberApi {
+
+    private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
+    private static final int BODY_MAX = 4 << 20;
+
+    private final ClientConfig config;
+    private final boolean insecure;
+    private Optional<HttpClient> plain = Optional.empty();
+    private Optional<HttpClient> encrypted = Optional.empty();
+
+    public HttpMemberApi(ClientConfig config, boolean insecure) {
+        this.config = config;
+        this.insecure = insecure;
+    }
+
+    @Override
+    public Answer send(String method, String url, Optional<Map<String, Object>> body, Duration timeout)
+            throws IOException, CtlException {
+        HttpRequest.Builder request;
+        try {
+            URI address = URI.create(url);
+            if (method.equals("GET") && "http".equals(address.getScheme()) && address.getHost() != null) {
+                return plainGet(address, timeout);
+            }
+            request = RestRequests.to(address);
+        } catch (IllegalArgumentException e) {
+            throw new CtlException("'" + url + "' is not a valid REST API URL: use a URL such as http://10.0.0.1:8008");
+        }
+        BodyPublisher content = body.map(Json::spaced)
+                .map(json -> BodyPublishers.ofString(json, StandardCharsets.UTF_8))
+                .orElse(BodyPublishers.noBody());
+        request.timeout(timeout).method(method, content);
+        if (body.isPresent()) {
+            request.header("Content-Type", "application/json");
+        }
+        authorization(method, url).ifPresent(credentials -> request.header("Authorization", credentials));
+        CompletableFuture<HttpResponse<String>> sent = client(url.startsWith("https:"))
+                .sendAsync(request.build(), head -> new BoundedBodySubscriber(BODY_MAX));
+        try {
+            // The request's own timeout does not cover the body.
+            HttpResponse<String> response =
+                    sent.get(timeout.plus(CONNECT_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS);
+            return new Answer(response.statusCode(), response.body());
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());
+        } catch (TimeoutException e) {
+            throw new HttpTimeoutException("the response is not complete after " + timeout.toSeconds() + " s");
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CtlException.Aborted();
+        } finally {
+            sent.cancel(true);
+        }
+    }
+
+    /** Uses HttpURLConnection, because HttpClient loads more slowly and delays the JVM's exit by 0.3 s. */
+    private Answer plainGet(URI address, Duration timeout) throws IOException {
+        HttpURLConnection connection = (HttpURLConnection) address.toURL().openConnection();
+        connection.setInstanceFollowRedirects(false);
+        connection.setConnectTimeout((int) CONNECT_TIMEOUT.toMillis());
+        connection.setReadTimeout((int) timeout.toMillis());
+        connection.setRequestProperty("Connection", "close");
+        authorization("GET", address.toString())
+                .ifPresent(credentials -> connection.setRequestProperty("Authorization", credentials));
+        int status = connection.getResponseCode();
+        try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
+            return new Answer(status, body == null ? "" : read(body, timeout));
+        }
+    }
+
+    private static String read(InputStream body, Duration timeout) throws IOException {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        ByteArrayOutputStream text = new ByteArrayOutputStream();
+        byte[] part = new byte[8192];
+        for (int length = body.read(part); length >= 0; length = body.read(part)) {
+            text.write(part, 0, length);
+            if (text.size() > BODY_MAX || System.nanoTime() - deadline > 0) {
+                throw new IOException("the response is too large or too slow");
+            }
+        }
+        return text.toString(StandardCharsets.UTF_8);
+    }
+
+    /**
+     * Returns the Authorization header, or empty for GET requests outside /regent/, which need no credentials. A member's address in the DCS may be stale, so sending the password could reveal it to another machine.
+     */
+    private Optional<String> authorization(String method, String url) {
+        return config.credentials()
+                .filter(credentials -> !method.equals("GET") || url.contains("/regent/"))
+                .map(credentials ->
+                        "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8)));
+    }
+
+    private HttpClient client(boolean tls) throws IOException, CtlException {
+        if (tls) {
+            if (encrypted.isEmpty()) {
+                encrypted = Optional.of(client(ReloadingTls.of(files()).context()));
+            }
+            return encrypted.get();
+        }
+        if (plain.isEmpty()) {
+            plain = Optional.of(client(EmptySslContext.context()));
+        }
+        return plain.get();
+    }
+
+    private static HttpClient client(SSLContext context) {
+        return HttpClient.newBuilder()
+                .version(HttpClient.Version.HTTP_1_1)
+                .followRedirects(HttpClient.Redirect.NEVER)
+                .connectTimeout(CONNECT_TIMEOUT)
+                .sslContext(context)
+                .build();
+    }
+
+    private TlsFiles files() {
+        Optional<Path> certificate = config.text("ctl.certfile").map(Path::of);
+        return new TlsFiles(
+                config.text("ctl.cacert")
+                        .or(() -> config.text("restapi.cafile"))
+                        .map(Path::of),
+                certificate,
+                certificate.isEmpty()
+                        ? Optional.empty()
+                        : config.text("ctl.keyfile").map(Path::of),
+                config.text("ctl.keyfile_password"),
+                !insecure && !config.flag("ctl.insecure"));
+    }
+}

@@ -1,0 +1,54 @@
+package org.pgregent.ctl.client;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.cluster.Json;
+
+public interface MemberApi {
+
+    /** The timeout for requests that are answered immediately, so that a hung member does not block the user. */
+    Duration SHORT_TIMEOUT = Duration.ofSeconds(5);
+
+    /** The timeout for requests that are answered only when the operation has finished, such as a restart. */
+    Duration LONG_TIMEOUT = Duration.ofHours(1);
+
+    record Answer(int status, String body) {
+        public boolean isOk() {
+            return status == 200;
+        }
+
+        /** Formats the status and the body as in patronictl's error messages. */
+        public String describe() {
+            return "status code=" + status + ", (" + body + ")";
+        }
+    }
+
+    /** Sends the body, if any, as JSON. Throws an IOException, shown to the user, if the member does not answer. */
+    Answer send(String method, String url, Optional<Map<String, Object>> body, Duration timeout)
+            throws IOException, CtlException;
+
+    /**
+     * Returns the JSON document at {@code /regent/PAGE}.
+     *
+     * @param field a field that the document must have, because Patroni answers every path with its status
+     */
+    default Map<String, Object> regent(String url, String page, String field, Duration timeout) throws CtlException {
+        try {
+            Answer answer = send("GET", url + "/regent/" + page, Optional.empty(), timeout);
+            return Json.object(answer.body())
+                    .filter(document -> answer.isOk() && document.containsKey(field))
+                    .orElseThrow(
+                            () -> new CtlException(
+                                    url + " did not answer /regent/" + page + ", " + answer.describe()
+                                            + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
+        } catch (IOException e) {
+            throw new CtlException(url + " is not reachable: " + FailureMessages.of(e));
+        }
+    }
+
+    default Answer get(String url) throws IOException, CtlException {
+        return send("GET", url, Optional.empty(), SHORT_TIMEOUT);
+    }
+}

@@ -1,0 +1,9 @@
+package org.pgregent.ctl.console;
+
+public enum Format {
+    pretty,
+    tsv,
+    json,
+    yaml,
+    yml
+}

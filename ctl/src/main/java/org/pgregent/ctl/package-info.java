@@ -1,0 +1,2 @@
+/** The command line client {@code regentctl}. Internal API. */
+package org.pgregent.ctl;

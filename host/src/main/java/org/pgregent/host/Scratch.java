@@ -1,0 +1,47 @@
+package org.pgregent.host;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+
+/** Helpers for short-lived local nodes: finds free ports and deletes temporary directories. */
+public final class Scratch {
+
+    private Scratch() {}
+
+    public static List<Integer> freePorts(int count) throws IOException {
+        List<ServerSocket> held = new ArrayList<>();
+        try {
+            for (int i = 0; i < count; i++) {
+                held.add(new ServerSocket(0, 1, InetAddress.getLoopbackAddress()));
+            }
+            return held.stream().map(ServerSocket::getLocalPort).toList();
+        } finally {
+            for (ServerSocket socket : held) {
+                socket.close();
+            }
+        }
+    }
+
+    /** Deletes a directory recursively without following symbolic links. Ignores files that disappear concurrently. */
+    public static void delete(Path root) throws IOException {
+        if (!Files.exists(root)) {
+            return;
+        }
+        // Files.walkFileTree uses paths. The owner of the tree could swap a directory for a link, and so make root
+        // delete
+        // files elsewhere.
+        Process rm = new ProcessBuilder("rm", "-rf", "--", root.toString())
+                .redirectErrorStream(true)
+                .start();
+        String errors = new String(rm.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
+        if (rm.onExit().join().exitValue() != 0) {
+            throw new IOException(errors.strip());
+        }
+    }
+}

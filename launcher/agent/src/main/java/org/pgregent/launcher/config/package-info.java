@@ -1,3 +1,0 @@
-/** Parses and reloads the configuration into typed settings. Internal API. */
-@org.jspecify.annotations.NullMarked
-package org.pgregent.launcher.config;

@@ -1,3 +1,0 @@
-/** Loads each DCS plug-in in its own class loader. Internal API. */
-@org.jspecify.annotations.NullMarked
-package org.pgregent.launcher.plugin;

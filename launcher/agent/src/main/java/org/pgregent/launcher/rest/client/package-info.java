@@ -1,2 +1,0 @@
-/** The HTTP client with which an agent queries the other members. Internal API. */
-package org.pgregent.launcher.rest.client;

@@ -1,2 +1,0 @@
-/** The Prometheus metrics of {@code GET /metrics}. Internal API. */
-package org.pgregent.launcher.rest.metrics;

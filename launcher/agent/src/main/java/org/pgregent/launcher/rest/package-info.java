@@ -1,2 +1,0 @@
-/** The REST API for members, load balancers and operators. Internal API. */
-package org.pgregent.launcher.rest;

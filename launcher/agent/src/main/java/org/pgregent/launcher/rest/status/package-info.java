@@ -1,2 +1,0 @@
-/** The node state that the REST API and the metrics report. Internal API. */
-package org.pgregent.launcher.rest.status;

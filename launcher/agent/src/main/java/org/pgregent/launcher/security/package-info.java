@@ -1,2 +1,0 @@
-/** User switching, file ownership checks and TLS cipher selection. Internal API. */
-package org.pgregent.launcher.security;

@@ -1,2 +1,0 @@
-/** Reads and changes a cluster through the DCS or the REST API. Internal API. */
-package org.pgregent.launcher.ctl.client;

@@ -1,9 +1,0 @@
-package org.pgregent.launcher.ctl.console;
-
-public enum Format {
-    pretty,
-    tsv,
-    json,
-    yaml,
-    yml
-}

@@ -1,2 +1,0 @@
-/** Terminal input and output: tables, prompts and the editor. Internal API. */
-package org.pgregent.launcher.ctl.console;

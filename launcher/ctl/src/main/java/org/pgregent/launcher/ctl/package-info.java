@@ -1,2 +1,0 @@
-/** The command line client {@code regentctl}. Internal API. */
-package org.pgregent.launcher.ctl;

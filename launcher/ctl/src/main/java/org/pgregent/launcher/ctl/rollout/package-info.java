@@ -1,2 +1,0 @@
-/** The rolling update of a Kubernetes StatefulSet. Internal API. */
-package org.pgregent.launcher.ctl.rollout;

@@ -1,0 +1,327 @@
+package org.pgregent.rest;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.security.cert.X509Certificate;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
+import org.eclipse.jetty.http.HttpHeader;
+import org.eclipse.jetty.io.Connection;
+import org.eclipse.jetty.io.EndPoint;
+import org.eclipse.jetty.server.Handler;
+import org.eclipse.jetty.server.HttpConfiguration;
+import org.eclipse.jetty.server.Request;
+import org.eclipse.jetty.server.Response;
+import org.eclipse.jetty.util.Callback;
+import org.pgregent.config.RestConfig;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.dcs.spi.net.RateLimit;
+import org.pgregent.rest.RestApi.Reply;
+import org.pgregent.rest.health.Health;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
+
+/** The Jetty handler for {@link RestApi}: selects the thread pool, limits the body size and sets headers. */
+final class ApiHandler extends Handler.Abstract implements AutoCloseable {
+
+    private static final Logger LOG = LoggerFactory.getLogger(ApiHandler.class);
+    private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
+
+    /** The endpoints that read the DCS and can therefore block for seconds. */
+    private static final Set<String> DCS_ENDPOINTS = Set.of("cluster", "history", "config", "failsafe");
+
+    private static final String ALLOWS_ORIGIN = "Access-Control-Allow-Origin";
+    private static final Pattern LEADING_SLASHES = Pattern.compile("^/+");
+    private static final int THREADS_MAX = 8;
+    private static final int BODY_MAX = 64 * 1024;
+
+    private final RestApi api;
+    private final OpenConnections connections;
+    private final ExecutorService changes = threads("rest-change");
+    private final ExecutorService readers = threads("rest-dcs");
+    private final ExecutorService health = threads("rest-health");
+
+    /** POST /failsafe has its own pool, because the calling primary demotes itself if the response is late. */
+    private final ExecutorService failsafe = threads("rest-failsafe");
+
+    private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
+    private volatile Map<String, String> headers;
+    private volatile boolean onlyFailsafe;
+
+    ApiHandler(RestApi api, RestConfig config, OpenConnections connections) {
+        this.api = api;
+        this.connections = connections;
+        this.headers = headers(config);
+    }
+
+    private static ExecutorService threads(String name) {
+        return new ThreadPoolExecutor(0, THREADS_MAX, 30, TimeUnit.SECONDS, new SynchronousQueue<>(), work -> {
+            Thread thread = new Thread(work, name);
+            thread.setDaemon(true);
+            return thread;
+        });
+    }
+
+    void answerOnlyFailsafe(boolean only) {
+        onlyFailsafe = only;
+    }
+
+    void reconfigure(RestConfig config) {
+        headers = headers(config);
+    }
+
+    private static Map<String, String> headers(RestConfig config) {
+        Map<String, String> headers = new LinkedHashMap<>();
+        headers.put(
+                HttpHeader.SERVER.asString(),
+                switch (config.headers().tokens()) {
+                    case MINIMAL -> "Patroni/" + ClusterLayout.CONTRACT_VERSION;
+                    case PRODUCTONLY -> "Patroni";
+                    case ORIGINAL -> HttpConfiguration.SERVER_VERSION;
+                });
+        headers.putAll(config.headers().plain());
+        if (config.tls().isPresent()) {
+            headers.putAll(config.headers().secure());
+        }
+        return headers;
+    }
+
+    private static Caller caller(Request request) {
+        InetAddress from = request.getConnectionMetaData().getRemoteSocketAddress() instanceof InetSocketAddress address
+                ? address.getAddress()
+                : InetAddress.getLoopbackAddress();
+        EndPoint.SslSessionData tls =
+                request.getConnectionMetaData().getConnection().getEndPoint().getSslSessionData();
+        X509Certificate[] certificates = tls == null ? null : tls.peerCertificates();
+        return new Caller(
+                from,
+                Optional.ofNullable(request.getHeaders().get(HttpHeader.AUTHORIZATION)),
+                certificates != null && certificates.length > 0);
+    }
+
+    @Override
+    public boolean handle(Request request, Response response, Callback callback) {
+        Connection connection = request.getConnectionMetaData().getConnection();
+        connections.work(connection);
+        // Restart the timer before completing the response, because Jetty may read the next request immediately.
+        Exchange exchange = new Exchange(
+                request, response, Callback.from(() -> connections.awaitClient(connection), callback), caller(request));
+        if (request.getMethod().equals("GET") && exchange.path().startsWith(Health.PATH)) {
+            // The checks take seconds when a machine is lost, and an operator needs them most while the DCS is away.
+            exchange.answerUnless(api.regentApi().refusal(exchange.caller), health, () -> read(exchange));
+        } else if (request.getMethod().equals("GET") && StatusPage.contains(exchange.path())) {
+            exchange.answer(() -> read(exchange));
+        } else if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
+            exchange.answer(StatusPage::redirect);
+        } else if (onlyFailsafe
+                && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
+            exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
+        } else if (MODIFYING_METHODS.contains(request.getMethod())) {
+            // These requests block until the operation ends; separate threads keep health checks responsive.
+            request.addIdleTimeoutListener(timeout -> false);
+            exchange.answerUnless(
+                    refusalOfChange(exchange),
+                    exchange.path().equals("/failsafe") ? failsafe : changes,
+                    () -> change(exchange));
+        } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
+            exchange.answerOn(readers, () -> read(exchange));
+        } else if (request.getMethod().equals("GET") && exchange.path().equals(RegentApi.TOPOLOGY)) {
+            exchange.stream(api.regentApi().topology());
+        } else if (isForEvents(exchange)) {
+            exchange.stream(api.regentApi().events());
+        } else {
+            exchange.answer(() -> read(exchange));
+        }
+        return true;
+    }
+
+    /** Browsers send this header when they open a page. Accept is no evidence: some health checks also ask for HTML. */
+    private static boolean isFromBrowser(Request request) {
+        return request.getHeaders().contains("Upgrade-Insecure-Requests");
+    }
+
+    private boolean isForEvents(Exchange exchange) {
+        return exchange.request.getMethod().equals("GET")
+                && exchange.path().equals(RegentApi.EVENTS)
+                && api.regentApi().isOpenTo(exchange.caller);
+    }
+
+    private Reply read(Exchange exchange) {
+        return api.answer(
+                exchange.request.getMethod(),
+                exchange.path(),
+                RestApi.query(exchange.request.getHttpURI().getQuery()),
+                exchange.caller);
+    }
+
+    private Optional<Reply> refusalOfChange(Exchange exchange) {
+        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster. The
+        // value "*" does not count, because operators set it for dashboards that only read.
+        String origin = exchange.request.getHeaders().get(HttpHeader.ORIGIN);
+        if (origin != null
+                && headers.entrySet().stream()
+                        .noneMatch(header -> header.getKey().equalsIgnoreCase(ALLOWS_ORIGIN)
+                                && header.getValue().equals(origin))) {
+            return Optional.of(Reply.text(
+                    403,
+                    "this web page may not change the cluster; to allow it, set " + ALLOWS_ORIGIN
+                            + " in restapi.http_extra_headers to its origin"));
+        }
+        return api.changes().refusal(exchange.request.getMethod(), exchange.path(), exchange.caller);
+    }
+
+    private Reply change(Exchange exchange) throws InterruptedException {
+        try {
+            return api.changes().change(exchange.request.getMethod(), exchange.path(), exchange.caller, exchange::body);
+        } catch (IOException e) {
+            LOG.info(
+                    "Rejected a REST request from {}, because its body could not be read: {}",
+                    exchange.caller.from(),
+                    e.getMessage());
+            return Reply.page(413, "Content Too Large");
+        } finally {
+            api.invalidateClusterCache();
+        }
+    }
+
+    @Override
+    public void close() {
+        changes.shutdownNow();
+        readers.shutdownNow();
+        health.shutdownNow();
+        failsafe.shutdownNow();
+    }
+
+    private interface Work {
+        Reply run() throws InterruptedException;
+    }
+
+    private final class Exchange {
+        private final Request request;
+        private final Response response;
+        private final Callback callback;
+        private final Caller caller;
+        private final long startNanos = System.nanoTime();
+
+        Exchange(Request request, Response response, Callback callback, Caller caller) {
+            this.request = request;
+            this.response = response;
+            this.callback = callback;
+            this.caller = caller;
+        }
+
+        String path() {
+            String path = request.getHttpURI().getPath();
+            return "/" + (path == null ? "" : LEADING_SLASHES.matcher(path).replaceFirst(""));
+        }
+
+        Connection connection() {
+            return request.getConnectionMetaData().getConnection();
+        }
+
+        void stream(EventHub hub) {
+            connections.awaitClient(connection());
+            connections.stream(connection());
+            hub.open(response, callback, caller.from());
+        }
+
+        /** A refused request takes no thread, so that strangers cannot keep the threads busy. */
+        void answerUnless(Optional<Reply> refusal, ExecutorService threads, Work work) {
+            refusal.ifPresentOrElse(reply -> answer(() -> reply), () -> answerOn(threads, work));
+        }
+
+        void answerOn(ExecutorService threads, Work work) {
+            try {
+                threads.execute(() -> answer(work));
+            } catch (RejectedExecutionException busy) {
+                send(Reply.text(503, "too many concurrent requests of this type; try again later"));
+            }
+        }
+
+        void answer(Work work) {
+            try {
+                Reply reply = work.run();
+                send(reply);
+                LOG.atLevel(levelOf(reply))
+                        .log(
+                                "API thread: {} - - \"{} {} {}\" {} - latency: {} ms",
+                                caller.from().getHostAddress(),
+                                request.getMethod(),
+                                request.getHttpURI().getPathQuery(),
+                                request.getConnectionMetaData().getHttpVersion().asString(),
+                                reply.status(),
+                                (System.nanoTime() - startNanos) / 1_000_000);
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                callback.failed(e);
+            } catch (RuntimeException | StackOverflowError e) {
+                LOG.error("REST request from {} failed: {} {}", caller.from(), request.getMethod(), path(), e);
+                send(Reply.page(500, "Internal Server Error"));
+            }
+        }
+
+        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. */
+        private Level levelOf(Reply reply) {
+            boolean changes = MODIFYING_METHODS.contains(request.getMethod());
+            boolean rejected = reply.status() == 403
+                    || reply.status() == 401
+                            && (changes || caller.authorization().isPresent())
+                    || changes && (reply.status() == 501 || onlyFailsafe && reply.status() == 503);
+            return (rejected ? rejections.tryAcquire(caller.from()) : changes) ? Level.INFO : Level.DEBUG;
+        }
+
+        Optional<String> body() throws IOException {
+            boolean hasBody = request.getHeaders().contains(HttpHeader.CONTENT_LENGTH)
+                    || request.getHeaders().contains(HttpHeader.TRANSFER_ENCODING);
+            if (!hasBody) {
+                return Optional.empty();
+            }
+            connections.awaitClient(connection());
+            try (InputStream in = Request.asInputStream(request)) {
+                byte[] bytes = in.readNBytes(BODY_MAX + 1);
+                if (bytes.length > BODY_MAX) {
+                    throw new IOException("the request body is larger than " + BODY_MAX + " bytes");
+                }
+                return Optional.of(new String(bytes, StandardCharsets.UTF_8));
+            } finally {
+                connections.work(connection());
+            }
+        }
+
+        void send(Reply reply) {
+            connections.awaitClient(connection());
+            response.setStatus(reply.status());
+            reply.headers().forEach((name, value) -> response.getHeaders().put(name, value));
+            if (reply.type().startsWith("text/html") && !StatusPage.contains(path())) {
+                // Patroni's type for plain text is HTML, and error messages quote the request.
+                response.getHeaders().put("Content-Security-Policy", "sandbox");
+            }
+            if (reply.status() == 401) {
+                response.getHeaders().put(HttpHeader.WWW_AUTHENTICATE, "Basic realm=\"Patroni\"");
+            }
+            if (!reply.type().isEmpty()) {
+                response.getHeaders().put(HttpHeader.CONTENT_TYPE, reply.type());
+            }
+            if (reply.isPage()) {
+                response.getHeaders().put(HttpHeader.CONNECTION, "close");
+            } else if (!reply.type().isEmpty()) {
+                headers.forEach((name, value) -> response.getHeaders().put(name, value));
+            }
+            response.write(true, ByteBuffer.wrap(reply.body().getBytes(StandardCharsets.UTF_8)), callback);
+        }
+    }
+}

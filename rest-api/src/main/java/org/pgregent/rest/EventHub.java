@@ -1,0 +1,173 @@
+package org.pgregent.rest;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.eclipse.jetty.http.HttpHeader;
+import org.eclipse.jetty.server.Response;
+import org.eclipse.jetty.util.Callback;
+import org.pgregent.dcs.spi.net.ConnectionLimit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Streams server-sent events: the current state, then each change, and a heartbeat to detect dead connections. One
+ * thread does all the work without blocking; the methods only submit tasks to it.
+ */
+final class EventHub implements AutoCloseable {
+
+    /** A client with more unsent events than this is assumed to have stopped reading and is disconnected. */
+    static final int PENDING_MAX = 64;
+
+    private static final Logger LOG = LoggerFactory.getLogger(EventHub.class);
+    private static final long HEARTBEAT_SECONDS = 10;
+
+    private final ConnectionLimit<EventClient> limit;
+    private final ScheduledExecutorService thread;
+    private final Set<EventClient> listeners = new HashSet<>();
+    private volatile int listenerCount;
+    private volatile Supplier<Map<String, String>> current = Map::of;
+    private Map<String, String> published = Map.of();
+
+    /** A new listener beyond the limit displaces one of a source that has many, so that no stranger takes all places. */
+    EventHub(int listenersMax, Supplier<Set<InetAddress>> members) {
+        this.limit = new ConnectionLimit<>(
+                listenersMax, members, listener -> listener.disconnect(new IOException("too many listeners")));
+        ScheduledThreadPoolExecutor executor = new ScheduledThreadPoolExecutor(1, work -> {
+            Thread created = new Thread(work, "rest-events");
+            created.setDaemon(true);
+            return created;
+        });
+        executor.scheduleWithFixedDelay(
+                () -> List.copyOf(listeners).forEach(listener -> listener.send(": still here\n\n")),
+                HEARTBEAT_SECONDS,
+                HEARTBEAT_SECONDS,
+                TimeUnit.SECONDS);
+        thread = executor;
+    }
+
+    int listeners() {
+        return listenerCount;
+    }
+
+    /** Takes the current data by event name. It is computed only if there is a client to send it to. */
+    void publish(Supplier<Map<String, String>> events) {
+        current = events;
+        if (listenerCount > 0) {
+            Map<String, String> data = events.get();
+            submit(() -> sendChanges(data));
+        }
+    }
+
+    private void sendChanges(Map<String, String> events) {
+        events.forEach((name, data) -> {
+            if (!data.equals(published.get(name))) {
+                List.copyOf(listeners).forEach(listener -> listener.send(event(name, data)));
+            }
+        });
+        published = events;
+    }
+
+    private static String event(String name, String data) {
+        return "event: " + name + "\ndata: " + data + "\n\n";
+    }
+
+    void open(Response response, Callback callback, InetAddress from) {
+        submit(() -> {
+            EventClient listener = new EventClient(response, callback);
+            if (!limit.offer(listener, from)) {
+                response.setStatus(503);
+                response.write(true, StandardCharsets.UTF_8.encode("too many listeners"), callback);
+                return;
+            }
+            response.setStatus(200);
+            response.getHeaders().put(HttpHeader.CONTENT_TYPE, "text/event-stream");
+            response.getHeaders().put(HttpHeader.CACHE_CONTROL, "no-store");
+            listeners.add(listener);
+            listenerCount = listeners.size();
+            if (listenerCount == 1) {
+                published = current.get();
+                // Older data for a client that has just left may still be queued.
+                submit(() -> sendChanges(current.get()));
+            }
+            listener.send("retry: 1000\n\n");
+            published.forEach((name, data) -> listener.send(event(name, data)));
+        });
+    }
+
+    private void submit(Runnable work) {
+        try {
+            thread.execute(work);
+        } catch (RejectedExecutionException closed) {
+            LOG.debug("Dropping an event because the event stream has been shut down");
+        }
+    }
+
+    @Override
+    public void close() {
+        submit(() -> List.copyOf(listeners)
+                .forEach(listener -> listener.disconnect(new IOException("the agent is shutting down"))));
+        thread.shutdown();
+    }
+
+    /** One connected client. Accessed only by the event thread. */
+    private final class EventClient {
+        private final Response response;
+        private final Callback callback;
+        private final Deque<String> pending = new ArrayDeque<>();
+        private boolean writing;
+
+        EventClient(Response response, Callback callback) {
+            this.response = response;
+            this.callback = callback;
+        }
+
+        void send(String text) {
+            pending.add(text);
+            if (pending.size() > PENDING_MAX) {
+                disconnect(new IOException("the client has stopped reading the event stream"));
+            } else {
+                write();
+            }
+        }
+
+        private void write() {
+            if (writing || pending.isEmpty()) {
+                return;
+            }
+            writing = true;
+            String all = String.join("", pending);
+            pending.clear();
+            response.write(
+                    false,
+                    ByteBuffer.wrap(all.getBytes(StandardCharsets.UTF_8)),
+                    Callback.from(
+                            () -> submit(() -> {
+                                writing = false;
+                                write();
+                            }),
+                            failure -> submit(() -> disconnect(failure))));
+        }
+
+        private void disconnect(Throwable why) {
+            if (listeners.remove(this)) {
+                limit.remove(this);
+                listenerCount = listeners.size();
+                LOG.debug("Closing an event stream: {}", why.toString());
+                callback.failed(why);
+            }
+        }
+    }
+}

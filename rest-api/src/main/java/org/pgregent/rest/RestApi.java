@@ -1,0 +1,266 @@
+package org.pgregent.rest;
+
+import java.net.InetAddress;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.pgregent.config.RestConfig;
+import org.pgregent.config.RestConfig.ClientCertificates;
+import org.pgregent.core.agent.LocalNode;
+import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.port.Clock;
+import org.pgregent.core.port.Postgres;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.rest.health.Finding;
+import org.pgregent.rest.metrics.Meters;
+import org.pgregent.rest.status.NodeStatus;
+
+/** Maps REST requests to replies, independently of the HTTP server. Thread-safe. */
+public final class RestApi {
+
+    private static final String JSON = "application/json";
+    private static final String TEXT = "text/html";
+    private static final String PAGE = "text/html;charset=utf-8";
+
+    record Reply(int status, String type, String body, Map<String, String> headers) {
+
+        Reply(int status, String type, String body) {
+            this(status, type, body, Map.of());
+        }
+
+        Reply with(Map<String, String> ownHeaders) {
+            return new Reply(status, type, body, ownHeaders);
+        }
+
+        static Reply json(int status, Object document) {
+            return new Reply(status, JSON, Json.spaced(document));
+        }
+
+        static Reply text(int status, String text) {
+            return new Reply(status, TEXT, text);
+        }
+
+        static Reply page(int status, String reason) {
+            return page(status, reason, "");
+        }
+
+        private static Reply page(int status, String reason, String explanation) {
+            String title = status + " " + reason;
+            return new Reply(
+                    status,
+                    PAGE,
+                    "<!DOCTYPE html><html><head><title>" + title + "</title></head><body><h1>" + title + "</h1>"
+                            + explanation + "</body></html>");
+        }
+
+        /** Creates the 501 reply. Do not change its text: the command-line client searches the body for it. */
+        static Reply unsupported(String method) {
+            String name = method.chars().allMatch(Character::isLetter) ? method : "?";
+            return page(501, "Unsupported method ('" + name + "')", "<p>Server does not support this operation</p>");
+        }
+
+        boolean isPage() {
+            return type.equals(PAGE);
+        }
+
+        static Reply bare(int status) {
+            return new Reply(status, "", "");
+        }
+    }
+
+    private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
+
+    private final LocalNode local;
+    private final StatusBoard board;
+    private final Dcs dcs;
+    private final Clock clock;
+    private final ClusterLayout layout;
+    private final CachedPostgresStatus postgres;
+    private final long startedNanos;
+    private final AccessControl access;
+    private final ChangeApi changes;
+    private final RegentApi regentApi;
+    private volatile ClusterView lastRead = ClusterView.UNKNOWN;
+
+    public RestApi(
+            LocalNode local,
+            StatusBoard board,
+            Dcs dcs,
+            Postgres postgres,
+            Map<String, Supplier<Map<String, Object>>> reports,
+            Supplier<List<Finding>> findings,
+            Clock clock,
+            HandoverApi handovers,
+            ConfigApi configuration,
+            OperationsApi operations,
+            Meters meters,
+            RestConfig config) {
+        this.access = new AccessControl(board::cluster, config.accessRules(), clientCertificates(config));
+        this.regentApi = new RegentApi(
+                local.name(),
+                board,
+                postgres,
+                reports,
+                findings,
+                clock,
+                access,
+                meters,
+                cycle -> status(Optional.of(cycle), cycle.node().postgres()));
+        this.changes = new ChangeApi(access, handovers, configuration, operations);
+        this.local = local;
+        this.board = board;
+        this.dcs = dcs;
+        this.clock = clock;
+        this.layout = new ClusterLayout(local.basePath());
+        this.postgres = new CachedPostgresStatus(postgres, board, clock);
+        this.startedNanos = clock.monotonicNanos();
+    }
+
+    private static ClientCertificates clientCertificates(RestConfig config) {
+        return config.tls().map(RestConfig.Tls::clients).orElse(ClientCertificates.NONE);
+    }
+
+    void reconfigure(RestConfig config) {
+        access.reconfigure(config.accessRules(), clientCertificates(config));
+    }
+
+    ChangeApi changes() {
+        return changes;
+    }
+
+    /** Discards the cached cluster state, so that the next reply reflects a change made by a request. */
+    void invalidateClusterCache() {
+        lastRead = ClusterView.UNKNOWN;
+    }
+
+    Set<InetAddress> memberAddresses() {
+        return access.memberAddresses();
+    }
+
+    RegentApi regentApi() {
+        return regentApi;
+    }
+
+    Reply answer(String method, String path, Map<String, String> query, Caller caller) {
+        return switch (method) {
+            case "GET" -> get(path, query, caller);
+            // HEAD and OPTIONS are always treated as health checks, whatever the path.
+            case "HEAD", "OPTIONS" -> Reply.bare(HealthRules.status(path, query, status()));
+            default -> Reply.unsupported(method);
+        };
+    }
+
+    static String firstSegment(String path) {
+        return path.split("/", -1).length > 1 ? path.split("/", -1)[1] : "";
+    }
+
+    private Reply get(String path, Map<String, String> query, Caller caller) {
+        String first = firstSegment(path);
+        if (first.equals("liveness")) {
+            // Use the status from the last HA cycle: the agent's liveness must not depend on a query that may hang.
+            PostgresView seen = board.last()
+                    .map(cycle -> cycle.node().postgres())
+                    .orElse(PostgresView.of(PostgresView.DataDir.EMPTY, PostgresView.Process.STOPPED));
+            return Reply.bare(HealthRules.liveness(status(board.last(), seen)));
+        }
+        if (first.equals("readiness")) {
+            return Reply.bare(HealthRules.readiness(query, status()));
+        }
+        return switch (first) {
+            case "patroni" ->
+                Reply.json(200, StatusJson.of(status(board.last(), postgres.getForElection()), LogBacklog.now()));
+            case "cluster" ->
+                cluster()
+                        .map(view -> Reply.json(200, ClusterJson.of(view, local.scope())))
+                        .orElseGet(RestApi::dcsUnavailable);
+            case "history" ->
+                latest().map(view -> Reply.json(200, ClusterJson.history(view))).orElseGet(RestApi::dcsUnavailable);
+            case "config" -> latest().map(RestApi::config).orElseGet(RestApi::dcsUnavailable);
+            case "failsafe" ->
+                latest().flatMap(ClusterView::failsafe)
+                        .map(key -> key.value().apiUrls())
+                        .filter(members -> !members.isEmpty())
+                        .map(members -> Reply.json(200, members))
+                        .orElseGet(() -> Reply.text(
+                                502, "the /failsafe key does not exist because failsafe_mode is not enabled"));
+            case "metrics" -> new Reply(200, "text/plain", regentApi.metrics(status()));
+            case "regent" -> regentApi.answer(path, caller, this::status);
+            default -> {
+                NodeStatus node = status();
+                yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, LogBacklog.now()));
+            }
+        };
+    }
+
+    private static Reply config(ClusterView cluster) {
+        return cluster.config()
+                .map(config -> config.value().document())
+                .filter(document -> !document.isEmpty())
+                .map(document -> Reply.json(200, document))
+                .orElseGet(() -> Reply.text(502, "the DCS has no dynamic configuration yet"));
+    }
+
+    private static Reply dcsUnavailable() {
+        return Reply.text(503, "the DCS did not answer");
+    }
+
+    private NodeStatus status() {
+        return status(board.last(), postgres.get());
+    }
+
+    private NodeStatus status(Optional<Cycle> cycle, PostgresView seen) {
+        return NodeStatus.of(local, cycle, seen, clock.monotonicNanos(), clock.wall(), startedNanos);
+    }
+
+    /** Reads the cluster state from the DCS. The result is cached for one second to limit the load on the DCS. */
+    private Optional<ClusterView> cluster() {
+        try {
+            long before = clock.monotonicNanos();
+            ClusterView known = lastRead;
+            if (known.reachable() && before - known.readNanos() < FRESH_NANOS) {
+                return Optional.of(known);
+            }
+            lastRead = layout.parse(dcs.readAll(layout.base(), board.retryTimeout()), before);
+            return Optional.of(lastRead);
+        } catch (DcsException e) {
+            return Optional.empty();
+        }
+    }
+
+    /** Reads the cluster state, or falls back to the last known one, since configuration and history rarely change. */
+    private Optional<ClusterView> latest() {
+        return cluster().or(() -> board.last().map(Cycle::cluster).filter(view -> view.readNanos() != 0));
+    }
+
+    static Map<String, String> query(String raw) {
+        Map<String, String> query = new LinkedHashMap<>();
+        if (raw == null) {
+            return query;
+        }
+        for (String pair : raw.split("&")) {
+            int equals = pair.indexOf('=');
+            if (equals > 0 && equals < pair.length() - 1) {
+                query.putIfAbsent(decode(pair.substring(0, equals)), decode(pair.substring(equals + 1)));
+            }
+        }
+        return query;
+    }
+
+    private static String decode(String text) {
+        try {
+            return java.net.URLDecoder.decode(text, java.nio.charset.StandardCharsets.UTF_8);
+        } catch (IllegalArgumentException notEncoded) {
+            return text;
+        }
+    }
+}

@@ -1,0 +1,2 @@
+/** The Prometheus metrics of {@code GET /metrics}. Internal API. */
+package org.pgregent.rest.metrics;

@@ -1,0 +1,126 @@
+package org.pgregent.rest.health;
+
+import static java.util.Optional.empty;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.PostgresView.Replica;
+import org.pgregent.core.model.SyncState;
+import org.pgregent.rest.Cycles;
+
+class LagAndVersionsTest {
+
+    private static final NodeName N1 = new NodeName("n1");
+    private static final NodeName N2 = new NodeName("n2");
+    private static final Map<String, Object> AGENT = Map.of("regent_version", "0.1.0");
+    private static final long MB = 1 << 20;
+
+    @Test
+    void differentVersionsAreReportedWithTheirMembers() {
+        assertThat(versions(AGENT, "17.4")).isEmpty();
+        assertThat(versions(AGENT, "17.5"))
+                .containsExactly("The PostgreSQL versions differ: 17.4 on [n1], 17.5 on [n2]");
+        assertThat(versions(Map.of("regent_version", "0.2.0"), "17.4"))
+                .containsExactly("The agent versions differ: pgregent 0.1.0 on [n1], pgregent 0.2.0 on [n2]");
+        assertThat(versions(Map.of("version", "4.1.5"), "17.4"))
+                .containsExactly("The agent versions differ: Patroni 4.1.5 on [n2], pgregent 0.1.0 on [n1]");
+    }
+
+    @Test
+    void onlyAMemberBeyondTheLimitLags() {
+        assertThat(NodeChecks.lagging(cycle(AGENT, 0, replica("n2", MB), replica("barman", 5 * MB))))
+                .isEmpty();
+        assertThat(NodeChecks.lagging(cycle(AGENT, 0, replica("n2", MB + 1)))).isEqualTo(Map.of("n2", MB + 1));
+    }
+
+    @Test
+    void replayLagIsReportedUnlessADelayIsConfigured() {
+        assertThat(NodeChecks.replay(N1, cycle(AGENT, MB), false)).isEmpty();
+        assertThat(NodeChecks.replay(N1, cycle(AGENT, 5 * MB), true)).isEmpty();
+        assertThat(NodeChecks.replay(N1, cycle(AGENT, 5 * MB), false).map(Finding::problem))
+                .contains("n1 has not replayed 5 MB of WAL");
+    }
+
+    @Test
+    void aMissingLeaderIsCritical() {
+        assertThat(new ClusterChecks(cycle(AGENT, 0), Map.of()).findings())
+                .filteredOn(Finding::critical)
+                .extracting(Finding::problem)
+                .contains("The cluster has no leader");
+    }
+
+    private static List<String> versions(Map<String, Object> agent, String postgres) {
+        return new ClusterChecks(cycle(agent, 0), Map.of(N1, report("17.4"), N2, report(postgres)))
+                .findings().stream()
+                        .map(Finding::problem)
+                        .filter(problem -> problem.contains("versions"))
+                        .toList();
+    }
+
+    private static NodeReport report(String postgres) {
+        return new NodeReport(List.of(), Optional.of(postgres), Set.of(), List.of());
+    }
+
+    private static Replica replica(String name, long lag) {
+        return new Replica("replicator", name, "10.0.0.2", "streaming", "async", 0, behind(lag));
+    }
+
+    private static Optional<Lsn> behind(long bytes) {
+        return Optional.of(new Lsn(100 * MB - bytes));
+    }
+
+    /** Returns an HA cycle of the standby n1, in a cluster with n2. */
+    private static Cycle cycle(Map<String, Object> fieldsOfN2, long replayLag, Replica... replicas) {
+        var members = List.of(new MemberView(N1, AGENT, empty(), "1"), new MemberView(N2, fieldsOfN2, empty(), "1"));
+        var cluster = new ClusterView(
+                true,
+                0,
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                members,
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                empty(),
+                Evidence.NONE,
+                false);
+        var wal = new PostgresView.Wal(empty(), behind(0), behind(replayLag), empty(), empty(), false, empty());
+        var postgres = new PostgresView(
+                PostgresView.DataDir.PRESENT,
+                PostgresView.Process.RUNNING,
+                PostgresView.Probe.ANSWERED,
+                empty(),
+                true,
+                empty(),
+                wal,
+                empty(),
+                empty(),
+                empty(),
+                List.of(replicas),
+                List.of(),
+                List.of(),
+                Map.of(),
+                empty(),
+                empty(),
+                OptionalInt.empty(),
+                SyncState.NONE,
+                empty());
+        return Cycles.at(0, "n1", cluster, postgres, empty());
+    }
+}

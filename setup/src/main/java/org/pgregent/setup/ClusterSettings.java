@@ -1,0 +1,90 @@
+package org.pgregent.setup;
+
+import java.security.SecureRandom;
+import java.util.HexFormat;
+import org.pgregent.config.ClientConfig;
+import org.postgresql.util.PasswordUtil;
+
+/** The settings and secrets that all nodes share. */
+record ClusterSettings(
+        String scope, int postgresVersion, String quorumSecret, User rest, User superuser, User replication) {
+
+    record User(String name, String password) {
+        private static final User NONE = new User("", "");
+
+        /** Keeps the statements that follow out of the server log, whatever logging is configured. */
+        static final String WITHOUT_LOGGING = """
+                SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
+                SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
+                SET pg_stat_statements.track_utility = off;
+                """;
+
+        /** Returns the SCRAM verifier. SQL text must not have the password, because pg_stat_activity shows it. */
+        String verifier() {
+            return PasswordUtil.encodeScramSha256(password.toCharArray());
+        }
+
+        /** Omits the password. */
+        @Override
+        public String toString() {
+            return name;
+        }
+    }
+
+    /** Generates the secrets. An adopted database gets new roles, so that no existing password changes. */
+    static ClusterSettings generate(String scope, int postgresVersion, boolean adopted) {
+        Node.requireName("cluster name", scope);
+        return new ClusterSettings(
+                scope,
+                postgresVersion,
+                secret(),
+                new User("regent", secret()),
+                new User(adopted ? "pgregent" : "postgres", secret()),
+                new User(adopted ? "pgregent_replicator" : "replicator", secret()));
+    }
+
+    /** Reads the settings of a database node. */
+    static ClusterSettings read(ClientConfig config, int postgresVersion) throws SetupException {
+        return new ClusterSettings(
+                SetupCommand.text(config, "scope"),
+                postgresVersion,
+                SetupCommand.text(config, "zookeeper.embedded.secret"),
+                user(config, "restapi.authentication"),
+                user(config, "postgresql.authentication.superuser"),
+                user(config, "postgresql.authentication.replication"));
+    }
+
+    private static User user(ClientConfig config, String section) throws SetupException {
+        return new User(
+                SetupCommand.text(config, section + ".username"), SetupCommand.text(config, section + ".password"));
+    }
+
+    ClusterSettings withNewSecrets() {
+        return new ClusterSettings(
+                scope,
+                postgresVersion,
+                secret(),
+                new User(rest.name, secret()),
+                new User(superuser.name, secret()),
+                new User(replication.name, secret()));
+    }
+
+    private static String secret() {
+        byte[] bytes = new byte[20];
+        new SecureRandom().nextBytes(bytes);
+        return HexFormat.of().formatHex(bytes);
+    }
+
+    /** Returns the settings that this node needs. A witness needs no passwords. */
+    ClusterSettings neededBy(Node node) {
+        return node.witness()
+                ? new ClusterSettings(scope, postgresVersion, quorumSecret, User.NONE, User.NONE, User.NONE)
+                : this;
+    }
+
+    /** Omits the secrets. */
+    @Override
+    public String toString() {
+        return "settings of " + scope;
+    }
+}

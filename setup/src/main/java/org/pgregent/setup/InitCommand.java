@@ -1,0 +1,276 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.Member;
+import org.pgregent.ctl.client.ServerList;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+@Command(
+        name = "init",
+        description = {
+            "Creates a cluster with this machine as its first primary.",
+            "",
+            "The command prints a 'regent join' command for the other machines and waits for them. When all have joined, each"
+                    + " writes its configuration to /etc/pgregent and starts the service pgregent. Until then nothing is changed.",
+            "",
+            "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords and synchronous replication. The machines"
+                    + " must reach each other on the ports 5432, 8008, 2181, 2888 and 3888, and this one on 8007.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples",
+            "  sudo regent init --nodes 3            three machines; one of them may be a witness ('regent join --witness')",
+            "  sudo regent init --nodes 3 --adopt    the same, with this machine's existing database",
+            "  regent init --out DIR --node n1=10.0.0.1 --node n2=10.0.0.2 --witness w=10.0.0.3",
+            "                                        only write DIR/n1, DIR/n2 and DIR/w, for a tool such as Ansible"
+        })
+public final class InitCommand extends SetupCommand {
+
+    /** An address that is reserved for documentation, so the route to it is the default route. */
+    private static final String ANY_REMOTE_HOST = "192.0.2.1";
+
+    private static final int NODES_MAX = 9;
+
+    @Option(
+            names = "--nodes",
+            paramLabel = "N",
+            description = "The number of machines, including this one and any witness. Default: 3.")
+    private Optional<Integer> count = Optional.empty();
+
+    @Option(names = "--cluster", paramLabel = "NAME", description = "The cluster's name. Default: ${DEFAULT-VALUE}.")
+    private String scope = "main";
+
+    @Option(
+            names = "--postgres-version",
+            paramLabel = "N",
+            description = "The major version of PostgreSQL. Default: the newest that is installed.")
+    private Optional<Integer> version = Optional.empty();
+
+    @Option(
+            names = "--adopt",
+            description =
+                    "Take over the running PostgreSQL server on --port, with its data and settings. It is restarted once.")
+    private boolean adopt;
+
+    @Option(
+            names = "--publish-secrets",
+            description =
+                    "With --adopt: accept that settings which seem to contain secrets become readable on port 8008.")
+    private boolean publishSecrets;
+
+    @Mixin
+    private Machine.Options local = new Machine.Options();
+
+    @Mixin
+    private Invitation.Options inviting = new Invitation.Options();
+
+    @Option(
+            names = "--out",
+            paramLabel = "DIR",
+            description = "Write the content of each node's /etc/pgregent to DIR/NAME. Contact and start nothing.")
+    private Optional<Path> out = Optional.empty();
+
+    @Option(
+            names = "--node",
+            paramLabel = "NAME=ADDRESS",
+            description = "With --out: a node. The first becomes the primary.")
+    private List<String> named = new ArrayList<>();
+
+    @Option(names = "--witness", paramLabel = "NAME=ADDRESS", description = "With --out: a witness.")
+    private List<String> witnesses = new ArrayList<>();
+
+    @Override
+    void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+        if (out.isPresent()
+                ? named.isEmpty()
+                        || adopt
+                        || count.filter(given -> given != named.size() + witnesses.size())
+                                .isPresent()
+                : !named.isEmpty() || !witnesses.isEmpty()) {
+            throw new SetupException(
+                    "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
+        }
+        if (out.isPresent()) {
+            generate(out.get());
+            return;
+        }
+        int machines = count.orElse(3);
+        if (machines < 1 || machines > NODES_MAX) {
+            throw new SetupException("--nodes " + machines + " is invalid: use 1 to " + NODES_MAX
+                    + "; 3 survive the loss of one machine");
+        }
+        Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
+        Node own = machine.node();
+        Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
+        ClusterSettings settings = ClusterSettings.generate(
+                scope, adopted.isPresent() ? adopted.get().version() : postgresVersion(), adopt);
+        NodeFiles.Layout layout = machine.newLayout(settings.postgresVersion());
+        Map<String, Object> shared = Map.of();
+        if (adopted.isPresent()) {
+            DebianServer.Settings existing = adopted.get().settings(own, settings);
+            shared = existing.shared();
+            if (!publishSecrets) {
+                DebianServer.requireNoSecrets(shared);
+            }
+            layout = new NodeFiles.Layout(
+                    configDir, layout.base(), layout.bin(), adopted.get().dataDir(), existing.local());
+            machine.confirm(
+                    adoptionPlan(adopted.get(), settings) + adopted.get().durabilityWarnings());
+        } else {
+            machine.confirmDisablingDebianServer(
+                    "to make it the first node, add --adopt; to leave it alone, use another --port");
+        }
+
+        System.out.println("Creating the cluster " + scope + " with PostgreSQL " + settings.postgresVersion()
+                + "; this is " + own.name() + " (" + own.address() + ").");
+        Authority ca = Authority.create(scope);
+        try (Invitation invitation = new Invitation(own.address(), inviting, ca, settings)) {
+            try {
+                List<Node> nodes = new ArrayList<>(List.of(own));
+                nodes.addAll(invitation.gather(
+                        machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
+                if (adopted.isPresent()) {
+                    // An unlogged table may have been filled while the other machines were awaited.
+                    adopted.get().requireHarmlessRecovery();
+                }
+                ServerList servers = Node.serversOf(nodes);
+                machine.install(files(own, ca, settings, servers, layout));
+                machine.install(
+                        Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
+                invitation.install(servers);
+                if (adopted.isPresent()) {
+                    // The first quorum needs every machine, so the database keeps running until all others are up.
+                    adopted.get().createRoles(settings);
+                    invitation.start();
+                    invitation.awaitAgents(
+                            "The database was not stopped. Repeat the commands on all machines; 'regent join' says what to remove first");
+                    machine.start(() -> {});
+                } else {
+                    machine.start(invitation::start);
+                    invitation.awaitAgents("The other nodes keep their configuration and wait for it");
+                }
+                invitation.awaitCluster(config(), servers, state -> nodes.stream()
+                        .filter(node -> !node.witness())
+                        .allMatch(node -> state.member(node.name())
+                                .filter(InitCommand::isReady)
+                                .isPresent()));
+            } catch (IOException | CtlException e) {
+                invitation.fail(e);
+                throw e;
+            }
+        }
+    }
+
+    /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
+    private static boolean isReady(Member member) {
+        return member.leads()
+                ? member.text("state").equals(Optional.of("running"))
+                : member.role().equals("quorum_standby");
+    }
+
+    private int postgresVersion() throws SetupException {
+        if (version.isEmpty() && local.installedVersions().isEmpty()) {
+            throw new SetupException("no PostgreSQL server is installed in " + local.postgresRoot
+                    + ": install the package postgresql or, with --out, specify --postgres-version");
+        }
+        return version.orElseGet(() -> local.installedVersions().last());
+    }
+
+    private DebianServer serverToAdopt(Machine machine) throws SetupException {
+        return machine.debian()
+                .filter(DebianServer::running)
+                .orElseThrow(() -> new SetupException("'pg_lsclusters' shows no running server on port " + local.port
+                        + ": start it, or specify its --port. For other servers, see 'regent --generate-config'"));
+    }
+
+    private static String adoptionPlan(DebianServer server, ClusterSettings settings) {
+        return """
+                When all machines have joined, the PostgreSQL server %s in %s is adopted:
+                  * It is RESTARTED, and is unavailable for about half a minute. The agent then runs it in place of Debian.
+                  * The roles %s and %s are created. Other roles and their passwords stay.
+                  * Its parameters and pg_hba.conf apply to all nodes, and are then changed with 'regentctl edit-config'.
+                    Anyone who reaches the REST API can read them, so move passwords in them to files first.
+                  * It also listens on this node's address, where the rules of its pg_hba.conf decide who may connect.
+                  * It gets a TLS certificate from the cluster's new CA.
+                  * Once a new standby has caught up, each commit waits for one.""".formatted(
+                        server,
+                        server.dataDir(),
+                        settings.superuser().name(),
+                        settings.replication().name());
+    }
+
+    private static Map<String, String> files(
+            Node node, Authority ca, ClusterSettings settings, ServerList servers, NodeFiles.Layout layout)
+            throws GeneralSecurityException, IOException, CtlException {
+        KeyPair keys = Authority.newKeys();
+        return NodeFiles.of(
+                node, keys.getPrivate(), NodeFiles.installation(node, keys.getPublic(), ca, settings, servers), layout);
+    }
+
+    /** Writes all nodes' files to a new directory, which appears only when it is complete. */
+    private void generate(Path directory) throws IOException, GeneralSecurityException, CtlException {
+        List<Node> nodes = new ArrayList<>();
+        for (String text : Stream.concat(named.stream(), witnesses.stream()).toList()) {
+            String[] parts = text.split("=", 2);
+            if (parts.length < 2) {
+                throw new SetupException(
+                        "the node '" + text + "' has no address: write NAME=ADDRESS, such as n1=10.0.0.1");
+            }
+            Node node = new Node(parts[0], parts[1], local.port, nodes.size() >= named.size());
+            node.requireNewIn(Node.serversOf(nodes));
+            nodes.add(node);
+        }
+        String[] entries = directory.toFile().list();
+        if (Files.exists(directory) && (entries == null || entries.length > 0)) {
+            throw new SetupException(
+                    directory + " is not empty and may hold the secrets of a cluster: specify a new directory");
+        }
+        ClusterSettings settings = ClusterSettings.generate(scope, postgresVersion(), false);
+        Authority ca = Authority.create(scope);
+        ServerList servers = Node.serversOf(nodes);
+        Path draft = Files.createTempDirectory(
+                Files.createDirectories(directory.toAbsolutePath().getParent()), ".regent-");
+        // The JVM deletes in reverse order. After the rename there is nothing left to delete.
+        draft.toFile().deleteOnExit();
+        for (Node node : nodes) {
+            Map<String, String> files =
+                    files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
+            if (node.equals(nodes.get(0))) {
+                files.put(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, Map.of(), Optional.empty()));
+            }
+            Path own = Files.createDirectory(draft.resolve(node.name()));
+            own.toFile().deleteOnExit();
+            for (Map.Entry<String, String> file : files.entrySet()) {
+                own.resolve(file.getKey()).toFile().deleteOnExit();
+                NodeFiles.create(own.resolve(file.getKey()), file.getValue());
+            }
+        }
+        Files.move(draft, directory, StandardCopyOption.ATOMIC_MOVE);
+        System.out.println("""
+                Wrote the files of %s to %s. They contain the cluster's secrets.
+                %s
+
+                Copy each node's files to %s on its machine, and run there as root:
+                  cd %4$s && chown root:postgres * && chmod 600 * && chmod 640 *.yml *.crt node.key
+                  systemctl disable --now postgresql     # if Debian's own server uses port %s
+                  systemctl enable --now pgregent
+
+                Deploy the files only once. To replace a machine later, use 'regent invite', because an outdated server list
+                can create a second cluster.""".formatted(servers.names(), directory, servers.tolerance(), configDir, local.port));
+    }
+}

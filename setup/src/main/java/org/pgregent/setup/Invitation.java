@@ -1,0 +1,407 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.URI;
+import java.security.GeneralSecurityException;
+import java.security.KeyFactory;
+import java.security.MessageDigest;
+import java.security.PublicKey;
+import java.security.spec.X509EncodedKeySpec;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.ctl.client.Cluster;
+import org.pgregent.ctl.client.ClusterConnector;
+import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.HttpMemberApi;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.ctl.console.Terminal;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.net.Handshakes;
+import picocli.CommandLine.Option;
+
+/**
+ * The inviter's side of the join protocol, which a rotation uses too. Background threads only authenticate connections. All other work happens in
+ * the caller's thread.
+ */
+final class Invitation implements AutoCloseable {
+
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
+    private static final Duration POLL = Duration.ofMillis(500);
+
+    /** The options of the commands that invite machines. */
+    static final class Options {
+        @Option(
+                names = "--join-port",
+                paramLabel = "PORT",
+                description = "The port on which this command waits for the other machines. Default: ${DEFAULT-VALUE}.")
+        int port = 8007;
+
+        @Option(
+                names = "--expires",
+                paramLabel = "MINUTES",
+                description = "How long the token is valid. Default: ${DEFAULT-VALUE}.")
+        int minutes = 30;
+    }
+
+    /** A check that throws to reject a node. */
+    interface Admission {
+        void check(Node node) throws IOException;
+    }
+
+    /** A condition for the end of the startup. */
+    interface Goal {
+        boolean isReached(ClusterState state) throws CtlException;
+    }
+
+    private record Guest(Channel channel, Channel.Hello hello) {
+        Node node() {
+            return hello.node();
+        }
+    }
+
+    private interface GuestCheck {
+        void check(Guest guest) throws IOException;
+    }
+
+    private final Authority ca;
+    private final ClusterSettings settings;
+    private final Token token;
+    private final ServerSocket server;
+    private final Handshakes handshakes = new Handshakes(Duration.ofMillis(Channel.HELLO_MILLIS), Set::of);
+    private final BlockingQueue<Guest> arrivals = new LinkedBlockingQueue<>();
+    private final List<Guest> guests = new ArrayList<>();
+    private String progress = "";
+
+    Invitation(String address, Options options, Authority ca, ClusterSettings settings)
+            throws GeneralSecurityException, IOException {
+        if (options.minutes < 1 || options.port < 1 || options.port > 65535) {
+            throw new SetupException("--expires " + options.minutes + " or --join-port " + options.port
+                    + " is invalid: use at least 1 minute, and a port from 1 to 65535");
+        }
+        this.ca = ca;
+        this.settings = settings;
+        // This key exists only in this process, so no machine can pose as the inviter with the keys that it holds.
+        Authority own = Authority.create("invitation");
+        this.token = Token.create(
+                new HostPort(address, options.port), own.certificate(), Duration.ofMinutes(options.minutes));
+        this.server = Channel.listen(token.inviter(), own);
+    }
+
+    Token token() {
+        return token;
+    }
+
+    private static void inBackground(Runnable work) {
+        Thread thread = new Thread(work, "invitation");
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    private void accept() {
+        try {
+            while (true) {
+                Socket socket = server.accept();
+                handshakes.start(socket, socket.getInetAddress(), () -> authenticate(new Channel(socket)));
+            }
+        } catch (IOException closed) {
+            // The invitation is over.
+        }
+    }
+
+    private void authenticate(Channel channel) {
+        try {
+            Channel.Hello hello = channel.receiveHello();
+            // Constant-time comparison, against timing attacks.
+            if (!MessageDigest.isEqual(token.secret(), hello.secret())) {
+                System.out.println("Rejected a wrong token from " + channel.peer() + ".");
+                channel.fail("the token is wrong or belongs to an earlier invitation: copy the newest one");
+            } else if (token.isExpired()) {
+                channel.fail(expired());
+            } else {
+                arrivals.add(new Guest(channel, hello));
+            }
+        } catch (IOException e) {
+            channel.fail("the request is invalid: install the same version of pgregent on all machines");
+        }
+    }
+
+    private String expired() {
+        return "the token expired at " + token.expiry() + ": repeat the command that printed it";
+    }
+
+    /**
+     * Prints the token and waits until {@code count} new machines have passed all checks. A machine that fails a check or
+     * disconnects does not use the token up.
+     */
+    List<Node> gather(int count, List<HostPort> ownEndpoints, Admission admission)
+            throws IOException, InterruptedException {
+        String machines = count == 1 ? "the other machine" : "each of the other " + count + " machines";
+        return gather(count, machines, "join", guest -> {
+            admission.check(guest.node());
+            List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
+            nodes().forEach(other -> mustReach.addAll(other.endpoints()));
+            guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
+            Channel.requireReachable(token.inviter().host(), guest.node().endpoints());
+        });
+    }
+
+    /** Prints the token and waits for the machines with these names, which already belong to the cluster. */
+    List<Node> gatherMembers(List<String> names) throws IOException, InterruptedException {
+        return gather(names.size(), String.join(" and ", names), "rotate", guest -> {
+            if (!names.contains(guest.node().name())) {
+                throw new SetupException(
+                        guest.node().name() + " is not among the machines that this rotation waits for: " + names);
+            }
+        });
+    }
+
+    private List<Node> gather(int count, String machines, String command, GuestCheck check)
+            throws IOException, InterruptedException {
+        if (count > 0) {
+            inBackground(this::accept);
+            System.out.println(
+                    """
+                    On %s, run:
+
+                        sudo regent %s %s
+
+                    The token is valid until %s. Any machine that joins with it receives the cluster's secrets.
+                    Other users of a machine can see a command line; if it has any, run 'sudo regent %2$s%s' and paste the token.""".formatted(machines, command, token.text(), token.expiry(), command.equals("join") ? "" : " -"));
+        }
+        while (guests.size() < count) {
+            if (token.isExpired()) {
+                throw new SetupException(expired() + ". Nothing was changed");
+            }
+            Guest guest = arrivals.poll(1, TimeUnit.SECONDS);
+            // This report also detects machines that have left, before the new one is compared with them.
+            report("Waiting for the other machines: " + guests.size() + " of " + count + " have joined.");
+            if (guest != null) {
+                admit(guest, check);
+            }
+        }
+        return nodes();
+    }
+
+    private List<Node> nodes() {
+        return guests.stream().map(Guest::node).toList();
+    }
+
+    private void admit(Guest guest, GuestCheck check) {
+        Node node = guest.node();
+        try {
+            node.requireNewIn(Node.serversOf(nodes()));
+            check.check(guest);
+            guests.add(guest);
+            System.out.println(node.name() + " (" + node.address() + ") has joined from "
+                    + guest.channel().peer() + (node.witness() ? " as a witness." : "."));
+        } catch (IOException e) {
+            System.out.println(node.name() + " could not join: " + Channel.describe(e));
+            guest.channel().fail(Channel.describe(e));
+        }
+    }
+
+    /** Shows the text on all machines if it is new, and forgets the machines that have disconnected. */
+    void report(String text) {
+        if (!text.equals(progress)) {
+            progress = text;
+            System.out.println(Terminal.harmless(text));
+        }
+        for (Guest guest : List.copyOf(guests)) {
+            try {
+                guest.channel().request(new Channel.Progress(text));
+            } catch (IOException e) {
+                System.out.println("The command on " + guest.node().name() + " has exited.");
+                guest.channel().close();
+                guests.remove(guest);
+            }
+        }
+    }
+
+    /** Sends the secrets and certificates. The machines write their files, and delete them unless {@link #start} follows. */
+    void install(ServerList servers) throws GeneralSecurityException, IOException {
+        for (Guest guest : guests) {
+            PublicKey key = KeyFactory.getInstance("EC")
+                    .generatePublic(new X509EncodedKeySpec(guest.hello().publicKey()));
+            try {
+                guest.channel().request(NodeFiles.installation(guest.node(), key, ca, settings, servers));
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + " could not write its files: " + Channel.describe(e)
+                        + ". Nothing was changed; repeat the commands on all machines");
+            }
+        }
+    }
+
+    /** Lets the machines start their agents. A failure on one does not stop the others, which it would leave waiting. */
+    void start() {
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(new Channel.Start());
+            } catch (IOException e) {
+                guest.channel().close();
+            }
+        }
+    }
+
+    /**
+     * Performs a step of a rotation on all machines at once, including this one, and returns the results by name. Unlike
+     * a report, it fails if one of the {@code expected} other machines has left.
+     */
+    Map<String, String> perform(Channel.Perform step, NodeRotation own, int expected)
+            throws IOException, InterruptedException {
+        if (guests.size() < expected) {
+            throw new SetupException("the command has exited on another machine");
+        }
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(step);
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + ": " + Channel.describe(e));
+            }
+        }
+        Map<String, String> results = new TreeMap<>(Map.of(own.node().name(), own.perform(step)));
+        for (Guest guest : guests) {
+            try {
+                results.put(
+                        guest.node().name(),
+                        guest.channel().receive(Channel.Performed.class).result());
+            } catch (IOException e) {
+                throw new SetupException(guest.node().name() + ": " + Channel.describe(e));
+            }
+        }
+        return results;
+    }
+
+    /** Waits until the machines have started their agents. {@code outcome} tells the operator what a failure leaves. */
+    void awaitAgents(String outcome) throws SetupException {
+        for (Guest guest : guests) {
+            try {
+                guest.channel().receive(Channel.Ready.class);
+            } catch (IOException e) {
+                throw new SetupException(
+                        guest.node().name() + " did not start its agent: " + Channel.describe(e) + ". " + outcome);
+            }
+        }
+    }
+
+    /** Shows the members' states on all machines until the goal is reached, and then how to use the cluster. */
+    void awaitCluster(ClientConfig config, ServerList servers, Goal goal)
+            throws IOException, CtlException, InterruptedException {
+        String api = "https://" + config.text("restapi.connect_address").orElseThrow();
+        Cluster cluster = new ClusterConnector(
+                        config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
+                .cluster(Optional.empty(), Optional.empty());
+        report(
+                "The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
+        // Cloning a large database may take any time, so that time is not counted.
+        for (long polls = 0;
+                polls < START_TIMEOUT.dividedBy(POLL);
+                polls += progress.contains("creating replica") ? 0 : 1) {
+            Thread.sleep(POLL.toMillis());
+            refuseLateArrivals();
+            String text = progress;
+            try {
+                ClusterState state = cluster.state();
+                if (goal.isReached(state)) {
+                    finish(summary(state, servers, api));
+                    return;
+                }
+                if (!state.members().isEmpty()) {
+                    text = "  "
+                            + state.members().stream()
+                                    .map(member -> member.name() + ": "
+                                            + member.text("state").orElse("starting"))
+                                    .collect(Collectors.joining(", "));
+                }
+            } catch (CtlException notYet) {
+                // The REST API answers only after the quorum has formed.
+            }
+            report(text);
+        }
+        throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes()
+                + " minutes. The agents keep trying; 'journalctl -u pgregent' on each node shows what they wait for");
+    }
+
+    private void refuseLateArrivals() {
+        for (Guest late = arrivals.poll(); late != null; late = arrivals.poll()) {
+            System.out.println(
+                    "Rejected " + late.node().name() + " (" + late.channel().peer() + "): the token is used up.");
+            late.channel()
+                    .fail("all invited machines have already joined: to add this one, run 'regent invite' on a"
+                            + " node. If you did not expect that, check the node names in 'regentctl list'");
+        }
+    }
+
+    private String summary(ClusterState state, ServerList servers, String api) {
+        String roles = servers.servers().stream()
+                .map(each -> each.name() + " "
+                        + state.member(each.name())
+                                .map(member -> member.leads() ? "primary" : "standby")
+                                .orElse(each.witness() ? "witness" : "DOWN"))
+                .collect(Collectors.joining(", "));
+        String hosts = state.members().stream()
+                .flatMap(member ->
+                        member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
+                .collect(Collectors.joining(","));
+        String agents = state.members().stream()
+                .flatMap(member -> member.text("api_url").stream())
+                .map(url -> URI.create(url).getRawAuthority())
+                .collect(Collectors.joining(","));
+        return """
+
+                %s is up: %s.
+                %s
+
+                  Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=verify-ca&sslrootcert=ca.crt
+                  Java:      jdbc:pgregent://%s/postgres?sslrootcert=ca.crt
+                  Status:    %s/regent/
+                  On a node: sudo -u postgres psql
+                             sudo regentctl list
+
+                The password of %s is in %s. Clients need a copy of %s.""".formatted(
+                        settings.scope(),
+                        roles,
+                        servers.tolerance(),
+                        hosts,
+                        agents,
+                        api,
+                        settings.superuser().name(),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.NODE),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.CA_CERTIFICATE));
+    }
+
+    void finish(String summary) {
+        System.out.println(summary);
+        for (Guest guest : guests) {
+            try {
+                guest.channel().send(new Channel.Done(summary));
+            } catch (IOException e) {
+                // The cluster is up, even if this machine no longer displays it.
+            }
+        }
+    }
+
+    /** Tells the machines why the invitation has failed. */
+    void fail(Exception cause) {
+        guests.forEach(guest -> guest.channel().fail(SetupCommand.describe(cause)));
+    }
+
+    @Override
+    public void close() throws IOException {
+        server.close();
+        refuseLateArrivals();
+        guests.forEach(guest -> guest.channel().close());
+    }
+}

@@ -1,0 +1,108 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.ctl.client.ClusterConnector;
+import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.QuorumAdmin;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.dcs.spi.HostPort;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+
+@Command(
+        name = "invite",
+        description = {
+            "Adds one machine to the cluster of this node.",
+            "",
+            "The command prints a 'regent join' command for the new machine and waits for it. No agent is restarted, and the"
+                    + " primary does not change. A reinstalled machine may join with its former name and address.",
+            ""
+        })
+public final class InviteCommand extends SetupCommand {
+
+    @Mixin
+    private Invitation.Options inviting = new Invitation.Options();
+
+    @Override
+    void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+        ClientConfig config = config();
+        if (config.flag("regent.witness")) {
+            throw new SetupException(
+                    "a witness does not have the database passwords: run 'regent invite' on another node");
+        }
+        ClusterSettings settings = settings(config);
+        HostPort own = HostPort.parse(text(config, "postgresql.connect_address"), 5432);
+        // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
+        List<HostPort> endpoints = Stream.of(
+                        own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
+                .map(port -> new HostPort(own.host(), port))
+                .toList();
+        try (ClusterConnector connector = connector(config);
+                Invitation invitation = new Invitation(own.host(), inviting, Authority.read(configDir), settings)) {
+            try {
+                QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
+                ServerList before = quorum.refresh();
+                ClusterState running =
+                        connector.cluster(Optional.empty(), Optional.empty()).state();
+                Node node = invitation
+                        .gather(1, endpoints, candidate -> {
+                            if (!isListed(candidate, before)
+                                    || running.member(candidate.name()).isPresent()) {
+                                candidate.requireNewIn(before);
+                            }
+                        })
+                        .get(0);
+                ServerList servers =
+                        isListed(node, before) ? before : before.with(node.name(), node.address(), node.witness());
+                invitation.install(servers);
+                if (!servers.equals(before)) {
+                    quorum.change(servers);
+                }
+                invitation.start();
+                invitation.awaitAgents("It is listed in the quorum: start its agent, or run 'regentctl remove-node'");
+                int id = servers.find(node.name()).orElseThrow().id();
+                invitation.awaitCluster(
+                        config,
+                        servers,
+                        state -> (node.witness() || isStreaming(state, node))
+                                && quorum.apply().contains(id));
+            } catch (IOException | CtlException e) {
+                invitation.fail(e);
+                throw e;
+            }
+        }
+        System.out.println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
+    }
+
+    /** Returns whether the node was reinstalled, or was listed by an invitation that was interrupted. */
+    private static boolean isListed(Node node, ServerList servers) {
+        return servers.find(node.name())
+                .filter(server -> server.address().equals(ServerList.address(node.address()))
+                        && server.witness() == node.witness())
+                .isPresent();
+    }
+
+    private static boolean isStreaming(ClusterState state, Node node) {
+        return state.member(node.name()).flatMap(member -> member.text("state")).equals(Optional.of("streaming"));
+    }
+
+    private ClusterSettings settings(ClientConfig config) throws IOException {
+        Path version = Path.of(text(config, "postgresql.data_dir"), "PG_VERSION");
+        // The content is not shown, because postgres could have linked the file to one that only root may read.
+        String major = Files.isRegularFile(version) ? Files.readString(version).strip() : "";
+        if (!major.matches("\\d{2,3}")) {
+            throw new SetupException(
+                    version + " is missing or invalid: run 'regent invite' on a node that has the database");
+        }
+        return ClusterSettings.read(config, Integer.parseInt(major));
+    }
+}

@@ -1,0 +1,79 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.util.Optional;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.ctl.client.CtlException;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "join",
+        description = {
+            "Makes this machine a node of the cluster whose 'regent init' or 'regent invite' printed the token.",
+            "",
+            "The command checks the ports and the PostgreSQL version, writes the configuration to /etc/pgregent and starts the"
+                    + " service pgregent. If a check fails, nothing is changed, and the same token can be used again.",
+            ""
+        },
+        footer = {
+            "",
+            "Examples",
+            "  sudo regent join regent1-...          other users of this machine can see the token in the process list",
+            "  sudo regent join                      prompts for the token",
+            "  sudo regent join --yes < FILE         reads the token from a file"
+        })
+public final class JoinCommand extends SetupCommand {
+
+    @Parameters(
+            arity = "0..1",
+            paramLabel = "TOKEN",
+            description = "The token. If omitted, it is read from standard input.")
+    private Optional<String> given = Optional.empty();
+
+    @Option(
+            names = "--witness",
+            description = "Only vote in the quorum, without PostgreSQL. Two nodes need a witness to survive a failure.")
+    private boolean witness;
+
+    @Mixin
+    private Machine.Options local = new Machine.Options();
+
+    @Override
+    void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+        Token token = Token.parse((given.isPresent() ? given.get() : readToken()).strip());
+        Machine machine = new Machine(local, configDir, witness, token.inviter().host());
+        Node node = machine.node();
+        machine.confirmDisablingDebianServer(
+                "a new node starts empty, so stop and disable that server, or use another --port");
+        KeyPair keys = Authority.newKeys();
+        System.out.println("Joining " + token.inviter().host() + " as " + node.name() + " (" + node.address() + ").");
+        try (Channel channel = Channel.connect(token)) {
+            String outcome = "Nothing was changed on this machine";
+            try {
+                channel.send(
+                        new Channel.Hello(token.secret(), node, keys.getPublic().getEncoded()));
+                Channel.Offer offer = channel.await(Channel.Offer.class);
+                NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
+                Channel.requireReachable(node.name(), offer.mustReach());
+                channel.send(new Channel.Ready());
+
+                machine.install(NodeFiles.of(node, keys.getPrivate(), channel.await(Channel.Install.class), layout));
+                channel.send(new Channel.Ready());
+
+                channel.await(Channel.Start.class);
+                outcome = "This node keeps its configuration; see 'regentctl list'";
+                machine.start(() -> {});
+                channel.send(new Channel.Ready());
+                System.out.println(channel.await(Channel.Done.class).text());
+            } catch (IOException e) {
+                channel.fail(Channel.describe(e));
+                throw new SetupException(Channel.describe(e) + "\n" + outcome + ".");
+            }
+        }
+    }
+}

@@ -1,0 +1,82 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.host.AsUser;
+
+/** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
+final class LocalServer {
+
+    /** The Unix socket needs no password, so this works whichever secrets are in effect. */
+    private static final String PSQL = """
+            export LC_ALL=C PGOPTIONS='-c search_path=pg_catalog -c role=none -c local_preload_libraries=
+                -c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=60s'
+            exec "$1" -XqAtw -v ON_ERROR_STOP=1 -v VERBOSITY=terse -d postgres \\
+                -p "$(sed -n 4p "$2/postmaster.pid")" -h "$(sed -n 5p "$2/postmaster.pid")"
+            """;
+
+    private final String dataDir;
+    private final String binDir;
+
+    LocalServer(ClientConfig config) throws SetupException {
+        this.dataDir = SetupCommand.text(config, "postgresql.data_dir");
+        this.binDir = config.text("postgresql.bin_dir").orElse("");
+    }
+
+    boolean isRunning() throws IOException, InterruptedException {
+        return SetupCommand.postgres()
+                        .run(List.of(Path.of(binDir, "pg_ctl").toString(), "status", "-D", dataDir), new byte[0])
+                        .code()
+                == 0;
+    }
+
+    /** Returns the command that starts the server in the role that it had. It ends with a comment that names the role. */
+    String startCommand() {
+        return "sudo -u postgres %s start -D %s  # %s"
+                .formatted(
+                        Path.of(binDir, "pg_ctl"),
+                        dataDir,
+                        Files.exists(Path.of(dataDir, "standby.signal")) ? "standby" : "primary");
+    }
+
+    String sql(String statements) throws IOException, InterruptedException {
+        AsUser.Result result = SetupCommand.postgres()
+                .shell(
+                        PSQL,
+                        statements.getBytes(StandardCharsets.UTF_8),
+                        Path.of(binDir, "psql").toString(),
+                        dataDir);
+        if (result.code() != 0) {
+            throw new SetupException("could not query PostgreSQL ("
+                    + result.output().strip() + "): make 'sudo -u postgres psql' work on that machine");
+        }
+        return result.output().strip();
+    }
+
+    /** Returns the agent's copy of the dynamic configuration, with which it starts if the DCS is empty. */
+    Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
+        AsUser.Result copy =
+                SetupCommand.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
+        return Json.object(copy.output()).orElse(Map.of());
+    }
+
+    /** Makes PostgreSQL and a local PgBouncer read the TLS files again. The agent notices new ones by itself. */
+    void reloadCertificates() throws IOException, InterruptedException {
+        if (Files.exists(Path.of(dataDir, "postmaster.pid"))) {
+            AsUser.Result result = SetupCommand.postgres()
+                    .run(List.of(Path.of(binDir, "pg_ctl").toString(), "reload", "-D", dataDir), new byte[0]);
+            if (result.code() != 0) {
+                throw new SetupException("PostgreSQL was not reloaded ("
+                        + result.output().strip() + "): if it is running, execute SELECT pg_reload_conf()");
+            }
+        }
+        SetupCommand.execute(
+                "sh", "-c", "! systemctl is-active --quiet pgbouncer 2>/dev/null || systemctl reload pgbouncer");
+    }
+}

@@ -1,0 +1,351 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.net.InetAddress;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyPair;
+import java.security.PublicKey;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.config.HarmlessSettings;
+import org.pgregent.config.StateDirectory;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.config.schema.Document;
+import org.pgregent.config.source.ConfigSource;
+import org.pgregent.config.source.YamlDocument;
+import org.pgregent.config.source.YamlEdit;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.Conversions;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.host.AsUser;
+
+/**
+ * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
+ * whatever an interrupted one has left.
+ */
+final class NodeRotation {
+
+    enum Step {
+        /** Returns {@link #PRIMARY} or {@link #STANDBY} and the timeline, or {@link #STOPPED} and a command. */
+        CHECK,
+        /** Returns the names in this machine's list of servers. */
+        LIST_SERVERS,
+        /** Returns the lines of {@link #privileges}. */
+        LIST_PRIVILEGES,
+        /** Returns, on the primary, the WAL position. */
+        POSITION,
+        /** Takes that position. */
+        AWAIT_REPLAY,
+        AWAIT_PAUSE,
+        STOP_AGENT,
+        LOCK_SUPERUSER,
+        END_SESSIONS,
+        ERASE_QUORUM,
+        REPLACE_FILES,
+        SET_PASSWORDS,
+        START_AGENT,
+        FINISH
+    }
+
+    static final String PRIMARY = "primary ";
+    static final String STANDBY = "standby ";
+    static final String STOPPED = "stopped ";
+
+    private static final String STATE = """
+            SELECT CASE WHEN pg_is_in_recovery()
+                THEN 'standby ' || greatest((pg_control_checkpoint()).timeline_id,
+                    (pg_control_recovery()).min_recovery_end_timeline, (SELECT received_tli FROM pg_stat_wal_receiver))
+                ELSE 'primary ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END
+            """;
+
+    private static final String PRIVILEGED_ROLES = """
+            SELECT DISTINCT to_json(login.rolname)::text FROM pg_roles login, pg_roles granted
+            WHERE login.rolcanlogin AND pg_has_role(login.oid, granted.oid, 'MEMBER')
+                AND (granted.rolsuper OR granted.rolreplication OR granted.rolcreaterole OR granted.rolname IN
+                    ('pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program'))
+            """;
+
+    private static final String ALTER_SYSTEM = """
+            SELECT json_object_agg(name, setting) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
+            """;
+
+    private static final Duration WAIT_MAX = Duration.ofSeconds(60);
+    private static final Duration POLL = Duration.ofMillis(250);
+
+    private final Path configDir;
+    private final ClientConfig config;
+    private final Node node;
+    private final List<String> knownServers;
+    private final Optional<LocalServer> server;
+    private final KeyPair keys = Authority.newKeys();
+    private final Map<String, String> files = new LinkedHashMap<>();
+    private final List<String> memberAddresses = new ArrayList<>();
+    private Optional<ClusterSettings> settings = Optional.empty();
+
+    NodeRotation(Path configDir, ClientConfig config) throws IOException, GeneralSecurityException, CtlException {
+        this.configDir = configDir;
+        this.config = config;
+        String name = SetupCommand.text(config, "name");
+        ServerList known = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
+        this.knownServers =
+                known.servers().stream().map(ServerList.Server::name).toList();
+        String host = known.find(name)
+                .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE))
+                .host();
+        boolean witness = config.flag("regent.witness");
+        this.node = new Node(name, HostPort.parse(host, 1).host(), 5432, witness);
+        this.server = witness ? Optional.empty() : Optional.of(new LocalServer(config));
+    }
+
+    Node node() {
+        return node;
+    }
+
+    /** The private key never leaves this machine. */
+    PublicKey publicKey() {
+        return keys.getPublic();
+    }
+
+    /** Computes the new files, so that a problem with them is found before anything is stopped. */
+    void prepare(Channel.Install install) throws IOException, ConfigException, CtlException {
+        ClusterSettings next = install.settings();
+        ServerList servers = ServerList.parse(install.servers());
+        settings = Optional.of(next);
+        files.putAll(NodeFiles.keysAndServers(keys.getPrivate(), install));
+        Map<String, Object> values = new LinkedHashMap<>();
+        values.put(
+                "zookeeper.embedded.id", servers.find(node.name()).orElseThrow().id());
+        values.put("zookeeper.embedded.secret", next.quorumSecret());
+        if (!node.witness()) {
+            values.put("restapi.authentication.password", next.rest().password());
+            values.put("ctl.authentication.password", next.rest().password());
+            values.put(
+                    "postgresql.authentication.superuser.password",
+                    next.superuser().password());
+            values.put(
+                    "postgresql.authentication.replication.password",
+                    next.replication().password());
+        }
+        for (Path file : ConfigSource.files(configDir)) {
+            String before = Files.readString(file);
+            String after = edited(file, before, values);
+            if (!after.equals(before)) {
+                files.putIfAbsent(file.getFileName().toString(), after);
+            }
+        }
+        for (ServerList.Server member : servers.servers()) {
+            for (InetAddress address :
+                    InetAddress.getAllByName(HostPort.parse(member.host(), 1).host())) {
+                memberAddresses.add(address.getHostAddress().replaceFirst("%.*", ""));
+            }
+        }
+    }
+
+    /** Returns the text with the new values, after checking that it means the same otherwise. */
+    static String edited(Path file, String text, Map<String, Object> values) throws SetupException {
+        try {
+            Document expected = parse(text);
+            String edited = text;
+            for (Map.Entry<String, Object> value : values.entrySet()) {
+                List<String> path = List.of(value.getKey().split("\\."));
+                if (expected.at(path).isPresent()) {
+                    expected = expected.with(path, value.getValue(), "");
+                    edited = YamlEdit.replace(edited, path, value.getValue());
+                    parse(edited);
+                }
+            }
+            if (parse(edited).values().toString().equals(expected.values().toString())) {
+                return edited;
+            }
+        } catch (YamlDocument.Malformed e) {
+            // The remedy is the same, and the message could quote a secret.
+        }
+        throw new SetupException("cannot replace the secrets in " + file
+                + ": write each as a plain or quoted value on its own line, without YAML anchors");
+    }
+
+    private static Document parse(String text) throws YamlDocument.Malformed {
+        return Document.of(YamlDocument.read(text) instanceof Map<?, ?> map ? Document.strings(map) : Map.of(), "");
+    }
+
+    String perform(Channel.Perform request) throws IOException, InterruptedException {
+        switch (request.step()) {
+            case CHECK -> {
+                return server.isPresent() ? state(server.get()) : "";
+            }
+            case LIST_SERVERS -> {
+                return String.join("\n", knownServers);
+            }
+            case LIST_PRIVILEGES -> {
+                return String.join("\n", privileges());
+            }
+            case POSITION -> {
+                return isPrimary() ? server.orElseThrow().sql("SELECT pg_current_wal_flush_lsn()") : "";
+            }
+            case AWAIT_REPLAY -> awaitReplay(request.argument());
+            case LOCK_SUPERUSER -> lockSuperuser();
+            case AWAIT_PAUSE -> awaitPause();
+            case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
+            case ERASE_QUORUM -> eraseQuorum();
+            case REPLACE_FILES -> replaceFiles();
+            case SET_PASSWORDS -> setPasswords();
+            case START_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
+            case END_SESSIONS -> endSessions();
+            case FINISH -> {}
+        }
+        return "";
+    }
+
+    private static String state(LocalServer local) throws IOException, InterruptedException {
+        return local.isRunning() ? local.sql(STATE) : STOPPED + local.startCommand();
+    }
+
+    /**
+     * Describes, one per line, what could let an intruder back in: the settings in effect on this node that can run
+     * programs or admit users, and the other roles that can read the new secrets.
+     */
+    SortedSet<String> privileges() throws IOException, InterruptedException {
+        SortedSet<String> lines = new TreeSet<>();
+        if (server.isPresent() && server.get().isRunning()) {
+            LocalServer local = server.get();
+            lines.addAll(privilegedSettings("", local.dynamicConfiguration()));
+            Map<String, Object> altered = Json.object(local.sql(ALTER_SYSTEM)).orElse(Map.of());
+            lines.addAll(privilegedSettings("ALTER SYSTEM, ", Map.of("postgresql", Map.of("parameters", altered))));
+            local.sql(PRIVILEGED_ROLES).lines().forEach(role -> lines.add("  role " + role));
+            for (String user : List.of("superuser", "replication")) {
+                config.text("postgresql.authentication." + user + ".username")
+                        .ifPresent(name -> lines.remove("  role " + Json.spaced(name)));
+            }
+        }
+        return lines;
+    }
+
+    /** The values are shown as JSON, so that a line break in one cannot hide anything. */
+    static List<String> privilegedSettings(String origin, Map<String, Object> dynamic) {
+        Document document = Document.of(dynamic, "");
+        return HarmlessSettings.privilegedChanges(Map.of(), dynamic).stream()
+                .map(path -> "  " + origin + String.join(".", path).replaceAll("\\p{Cc}", " ") + ": "
+                        + Json.spaced(document.at(path).orElse("")))
+                .toList();
+    }
+
+    private boolean isPrimary() throws IOException, InterruptedException {
+        return server.isPresent()
+                && server.get().sql("SELECT pg_is_in_recovery()").equals("f");
+    }
+
+    static boolean isPaused(Map<String, Object> dynamic) {
+        return Optional.ofNullable(dynamic.get("pause"))
+                .flatMap(Conversions::bool)
+                .orElse(false);
+    }
+
+    /** An agent that does not know of the pause would stop PostgreSQL when it exits. */
+    private void awaitPause() throws IOException, InterruptedException {
+        long start = System.nanoTime();
+        while (server.isPresent() && !isPaused(server.get().dynamicConfiguration())) {
+            if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
+                throw new SetupException("the agent of " + node.name()
+                        + " has not seen the pause: start it, and check with 'regentctl list' that the DCS works");
+            }
+            Thread.sleep(POLL.toMillis());
+        }
+    }
+
+    /** The stored keys can be read only with the former secret, so the agents form a new quorum. An intruder may have planted members and floors, so they also forget those. */
+    private void eraseQuorum() throws IOException, InterruptedException {
+        String dataDir = SetupCommand.text(config, "zookeeper.embedded.data_dir");
+        AsUser.Result result = SetupCommand.postgres()
+                .shell(
+                        "rm -rf -- \"$1\"/version-2 \"$1\"/quorum.properties* \"$1\"/myid \"$2\"/version-2 ${3:+\"$3\"/evidence}",
+                        new byte[0],
+                        dataDir,
+                        config.text("zookeeper.embedded.log_dir").orElse(dataDir),
+                        config.text("regent.state_dir")
+                                .or(() -> config.text("postgresql.data_dir")
+                                        .map(data -> StateDirectory.defaultFor(Path.of(data))
+                                                .toString()))
+                                .orElse(""));
+        if (result.code() != 0) {
+            throw new SetupException(result.output().strip());
+        }
+    }
+
+    private void replaceFiles() throws IOException, InterruptedException {
+        if (node.witness()) {
+            Files.deleteIfExists(configDir.resolve(NodeFiles.CA_KEY));
+        }
+        for (Map.Entry<String, String> file : files.entrySet()) {
+            NodeFiles.replace(configDir.resolve(file.getKey()), file.getValue());
+        }
+        if (server.isPresent()) {
+            server.get().reloadCertificates();
+        }
+    }
+
+    /** The standbys keep their replication password, so that they receive this change even if they reconnect. */
+    private void lockSuperuser() throws IOException, InterruptedException {
+        if (isPrimary()) {
+            server.orElseThrow()
+                    .sql("ALTER ROLE %s PASSWORD NULL"
+                            .formatted(quoted(settings.orElseThrow().superuser().name(), "\"")));
+        }
+    }
+
+    private void setPasswords() throws IOException, InterruptedException {
+        ClusterSettings next = settings.orElseThrow();
+        if (isPrimary()) {
+            server.orElseThrow()
+                    .sql(ClusterSettings.User.WITHOUT_LOGGING
+                            + "BEGIN; ALTER ROLE %s PASSWORD '%s'; ALTER ROLE %s PASSWORD '%s'; COMMIT;"
+                                    .formatted(
+                                            quoted(next.superuser().name(), "\""),
+                                            next.superuser().verifier(),
+                                            quoted(next.replication().name(), "\""),
+                                            next.replication().verifier()));
+        }
+    }
+
+    /** A standby accepts a former password until it has replayed the change. */
+    private void awaitReplay(String position) throws IOException, InterruptedException {
+        String replayed = "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + quoted(position, "'");
+        long start = System.nanoTime();
+        while (server.isPresent() && !server.get().sql(replayed).equals("t")) {
+            if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
+                throw new SetupException(node.name() + " has not replayed the WAL up to " + position
+                        + ", so it would keep the former passwords: start its agent and let it catch up, or use --without "
+                        + node.name());
+            }
+            Thread.sleep(POLL.toMillis());
+        }
+    }
+
+    /** A new password does not end the sessions that the former one has opened. Only the standbys keep theirs. */
+    private void endSessions() throws IOException, InterruptedException {
+        ClusterSettings next = settings.orElseThrow();
+        if (server.isPresent()) {
+            server.get().sql("""
+                            SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE client_addr IS NOT NULL
+                                AND (usename = %s OR usename = %s AND client_addr <> ALL ('{%s}'))
+                            """.formatted(
+                            quoted(next.superuser().name(), "'"),
+                            quoted(next.replication().name(), "'"),
+                            String.join(",", memberAddresses)));
+        }
+    }
+
+    private static String quoted(String text, String quote) {
+        return quote + text.replace(quote, quote + quote) + quote;
+    }
+}

@@ -1,0 +1,372 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.ctl.client.Cluster;
+import org.pgregent.ctl.client.ClusterConnector;
+import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.QuorumAdmin;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.ctl.console.Terminal;
+import org.pgregent.setup.NodeRotation.Step;
+
+/** Directs a rotation from the machine on which the operator has begun it. ADR 20 explains the order of its steps. */
+final class Rotation {
+
+    private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
+    private static final Duration POLL = Duration.ofMillis(500);
+    private static final int WRITE_ATTEMPTS = 10;
+
+    private static final String STOPPED = "The agents may be stopped, and there is no failover: repeat the commands on"
+            + " all machines. Do not resume the cluster before the primary's agent runs";
+
+    private final Path configDir;
+    private final ClientConfig config;
+    private final NodeRotation own;
+    private final LocalServer server;
+    private final PendingRotation pending;
+    private final List<Node> nodes = new ArrayList<>();
+    private final Set<String> shown = new TreeSet<>();
+    private String outcome = "Nothing was changed";
+
+    Rotation(Path configDir, ClientConfig config, NodeRotation own) throws SetupException {
+        this.configDir = configDir;
+        this.config = config;
+        this.own = own;
+        this.server = new LocalServer(config);
+        this.pending = new PendingRotation(configDir);
+    }
+
+    void run(List<String> without, boolean confirmed, Invitation.Options options)
+            throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+        if (pending.hasStoppedAgents()) {
+            outcome = STOPPED;
+        }
+        ClusterSettings settings = ClusterSettings.read(config, 0).withNewSecrets();
+        // An intruder can write the list in the DCS, so it can only add machines to this node's own.
+        ServerList local;
+        Set<String> known = new TreeSet<>(pending.recipients());
+        Map<String, Object> dynamic = server.dynamicConfiguration();
+        try (ClusterConnector connector = SetupCommand.connector(config)) {
+            QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
+            local = quorum.local();
+            local.servers().forEach(each -> known.add(each.name()));
+            try {
+                quorum.newest().servers().forEach(each -> known.add(each.name()));
+                shown.addAll(NodeRotation.privilegedSettings(
+                        "", sharedConfig(connector).document()));
+            } catch (CtlException e) {
+                System.out.println("This node's own files are used, because the DCS does not answer.");
+            }
+        }
+        if (dynamic.get("standby_cluster") instanceof Map<?, ?> source && !source.isEmpty()) {
+            throw new SetupException("a standby cluster cannot change the passwords, which are those of its source");
+        }
+        List<String> machines = remaining(local, known, without);
+        Authority ca = pending.authority(settings.scope(), machines);
+        shown.addAll(own.privileges());
+        System.out.println(Terminal.harmless(plan(settings, machines)));
+        if (!confirmed) {
+            confirm("Do the clients have the bundle, and are these settings and roles yours?");
+        }
+        try (Invitation invitation = new Invitation(own.node().address(), options, ca, settings)) {
+            try {
+                nodes.add(own.node());
+                nodes.addAll(invitation.gatherMembers(machines.stream()
+                        .filter(name -> !name.equals(own.node().name()))
+                        .toList()));
+                ServerList servers = newQuorum(local);
+                pending.noteRecipients(machines);
+                own.prepare(NodeFiles.installation(own.node(), own.publicKey(), ca, settings, servers));
+                invitation.install(servers);
+                requireAllKnown(invitation, machines, without);
+                requireOnePrimary(invitation);
+                String others = unconfirmedPrivileges(invitation);
+                if (!others.isEmpty()) {
+                    System.out.println(Terminal.harmless("The other machines also have:\n" + others));
+                    if (!confirmed) {
+                        confirm("Are these yours too?");
+                    }
+                }
+                awaitReplay(invitation);
+                rotate(invitation);
+            } catch (IOException | CtlException e) {
+                SetupException failure = new SetupException(SetupCommand.describe(e) + ". " + outcome);
+                invitation.fail(failure);
+                throw failure;
+            }
+        }
+    }
+
+    private List<String> remaining(ServerList local, Set<String> known, List<String> without) throws SetupException {
+        without.stream()
+                .filter(name -> !known.contains(name))
+                .forEach(name -> System.out.println(name + " is not a node of this cluster, or is already removed."));
+        List<String> machines =
+                known.stream().filter(name -> !without.contains(name)).toList();
+        if (!machines.contains(own.node().name())) {
+            throw new SetupException(own.node().name() + " is this node: run the command on a node that remains");
+        }
+        if (2 * machines.size() <= local.servers().size()) {
+            throw new SetupException("the machines that are left out could form a quorum and elect a second primary:"
+                    + " more than half of " + local.names() + " must remain");
+        }
+        if (2 * machines.size() <= known.size()) {
+            System.out.println("WARNING: by the list in the DCS, " + String.join(", ", without)
+                    + " could form a quorum and elect a second primary. Power them off first.");
+        }
+        return machines;
+    }
+
+    /** This node's list may be outdated. Machines that are left out unknowingly would keep a quorum of their own. */
+    private void requireAllKnown(Invitation invitation, List<String> machines, List<String> without)
+            throws IOException, InterruptedException {
+        for (Map.Entry<String, String> list :
+                perform(invitation, Step.LIST_SERVERS, "").entrySet()) {
+            for (String name : list.getValue().lines().toList()) {
+                if (!machines.contains(name) && !without.contains(name)) {
+                    throw new SetupException(list.getKey() + " also knows the machine " + name
+                            + ": begin the rotation on " + list.getKey() + ", or use --without " + name);
+                }
+            }
+        }
+    }
+
+    /** Returns the privileges that the operator has not seen yet, which then count as seen. */
+    private String unconfirmedPrivileges(Invitation invitation) throws IOException, InterruptedException {
+        return perform(invitation, Step.LIST_PRIVILEGES, "").values().stream()
+                .flatMap(String::lines)
+                .filter(shown::add)
+                .collect(Collectors.joining("\n"));
+    }
+
+    private String plan(ClusterSettings settings, List<String> machines) throws IOException {
+        return """
+                The CA, the quorum secret and the passwords of %s will be replaced on %s.
+
+                Clients that verify the server must first trust both CAs. Give them this file, %s,
+                in place of ca.crt:
+
+                %s
+                These settings can run programs or admit users, and these roles, whose passwords do not change, can read
+                the new secrets or the data. Remove any that you do not know:
+
+                %s
+
+                PostgreSQL keeps running. While the agents restart, there is no failover, and their health checks fail.
+                The network sessions of %s are ended, and it then needs its new password.
+                """.formatted(
+                        settings.scope(),
+                        String.join(", ", machines),
+                        pending.bundleFile(),
+                        Files.readString(pending.bundleFile()),
+                        String.join("\n", shown),
+                        settings.superuser().name());
+    }
+
+    private static void confirm(String question) throws IOException {
+        System.out.print(question + " [y/N] ");
+        System.out.flush();
+        if (!SetupCommand.readLine().strip().matches("(?i)y|yes")) {
+            System.out.println();
+            throw new SetupException(
+                    "not confirmed, so nothing was changed. When you repeat the command, the bundle will be the same");
+        }
+    }
+
+    /** The machines report their own addresses, because an intruder could have changed those in the DCS. */
+    private ServerList newQuorum(ServerList local) {
+        List<ServerList.Server> servers = new ArrayList<>();
+        int highestId = local.highestId();
+        for (Node node : nodes) {
+            Optional<ServerList.Server> known = local.find(node.name());
+            int id = known.isPresent() ? known.get().id() : ++highestId;
+            servers.add(new ServerList.Server(id, ServerList.address(node.address()), node.name(), node.witness()));
+        }
+        servers.sort(Comparator.comparing(ServerList.Server::id));
+        return new ServerList(1, highestId, servers);
+    }
+
+    private void rotate(Invitation invitation) throws IOException, ConfigException, CtlException, InterruptedException {
+        invitation.report("Pausing the cluster.");
+        pause();
+        if (!pending.hasStoppedAgents()) {
+            outcome = "The cluster may be paused. Repeat the commands on all machines, or run 'regentctl resume'";
+        }
+        perform(invitation, Step.AWAIT_PAUSE, "");
+        invitation.report("Stopping the agents. PostgreSQL keeps running.");
+        pending.noteStop();
+        outcome = STOPPED;
+        perform(invitation, Step.STOP_AGENT, "");
+        requireOnePrimary(invitation);
+        // A superuser can read the new files. The second round undoes a password that a session has set in the first.
+        for (int round = 0; round < 2; round++) {
+            perform(invitation, Step.LOCK_SUPERUSER, "");
+            endSessions(invitation);
+        }
+        String planted = unconfirmedPrivileges(invitation);
+        if (!planted.isEmpty()) {
+            throw new SetupException("these have appeared since you confirmed:\n" + planted);
+        }
+        // Every machine gives up the former quorum before any gets the new secret, so there are never two quorums.
+        perform(invitation, Step.ERASE_QUORUM, "");
+        invitation.report("Replacing the certificates and the secrets.");
+        perform(invitation, Step.REPLACE_FILES, "");
+        perform(invitation, Step.SET_PASSWORDS, "");
+        invitation.report("Starting the agents.");
+        perform(invitation, Step.START_AGENT, "");
+        List<String> notes = new ArrayList<>();
+        try (ClusterConnector connector = SetupCommand.connector(SetupCommand.read(configDir))) {
+            awaitMembers(connector, invitation);
+            outcome =
+                    "The secrets are replaced, but the cluster may still be paused: repeat the commands on all machines";
+            endSessions(invitation);
+            if (pending.hasPaused()) {
+                setPause(connector, false);
+            } else {
+                notes.add("The cluster was paused before, and stays paused until you run 'regentctl resume'.");
+            }
+        }
+        pending.delete();
+        perform(invitation, Step.FINISH, "");
+        invitation.finish(Terminal.harmless(summary(notes)));
+    }
+
+    private void awaitReplay(Invitation invitation) throws IOException, InterruptedException {
+        String position = String.join("", perform(invitation, Step.POSITION, "").values());
+        perform(invitation, Step.AWAIT_REPLAY, position);
+    }
+
+    private void endSessions(Invitation invitation) throws IOException, InterruptedException {
+        awaitReplay(invitation);
+        perform(invitation, Step.END_SESSIONS, "");
+    }
+
+    private Map<String, String> perform(Invitation invitation, Step step, String argument)
+            throws IOException, InterruptedException {
+        return invitation.perform(new Channel.Perform(step, argument), own, nodes.size() - 1);
+    }
+
+    private void requireOnePrimary(Invitation invitation) throws IOException, InterruptedException {
+        requireOnePrimary(perform(invitation, Step.CHECK, ""));
+    }
+
+    /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
+    static void requireOnePrimary(Map<String, String> states) throws SetupException {
+        List<String> primaries = states.keySet().stream()
+                .filter(name -> states.getOrDefault(name, "").startsWith(NodeRotation.PRIMARY))
+                .toList();
+        for (Map.Entry<String, String> node : states.entrySet()) {
+            String state = node.getValue();
+            if (state.startsWith(NodeRotation.STOPPED)) {
+                throw new SetupException("PostgreSQL is not running on " + node.getKey()
+                        + (primaries.isEmpty() || state.endsWith("standby")
+                                ? ": start it there with '" + state.substring(NodeRotation.STOPPED.length()) + "'"
+                                : ", a former primary that must not be started: use --without " + node.getKey()));
+            }
+        }
+        if (primaries.size() != 1) {
+            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
+                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
+        }
+        String primary = primaries.get(0);
+        for (Map.Entry<String, String> node : states.entrySet()) {
+            if (timeline(node.getValue()) > timeline(states.getOrDefault(primary, ""))) {
+                throw new SetupException(node.getKey() + " is on a later timeline than " + primary
+                        + ", which is therefore a former primary: stop its PostgreSQL, and fail over to "
+                        + node.getKey());
+            }
+        }
+    }
+
+    private static long timeline(String state) {
+        return state.isEmpty() ? 0 : Long.parseLong(state.substring(state.indexOf(' ') + 1));
+    }
+
+    /** After an interrupted rotation there may be no DCS. The next step then finds that the agents are still paused. */
+    private void pause() throws IOException {
+        try (ClusterConnector connector = SetupCommand.connector(config)) {
+            if (!NodeRotation.isPaused(sharedConfig(connector).document())) {
+                pending.notePause();
+                setPause(connector, true);
+            }
+        } catch (CtlException e) {
+            System.out.println("The DCS does not accept the pause, which is expected after an interrupted rotation.");
+        }
+    }
+
+    private static Cluster cluster(ClusterConnector connector) throws CtlException {
+        return connector.cluster(Optional.empty(), Optional.empty());
+    }
+
+    private static Cluster.SharedConfig sharedConfig(ClusterConnector connector) throws CtlException {
+        return cluster(connector).config().orElseThrow(() -> new CtlException("the DCS has no /config key"));
+    }
+
+    private static void setPause(ClusterConnector connector, boolean pause) throws CtlException {
+        for (int attempt = 1; attempt <= WRITE_ATTEMPTS; attempt++) {
+            Cluster.SharedConfig seen = sharedConfig(connector);
+            Map<String, Object> next = new LinkedHashMap<>(seen.document());
+            next.compute("pause", (key, value) -> pause ? true : null);
+            if (cluster(connector).updateConfig(seen, next)) {
+                return;
+            }
+        }
+        throw new CtlException("somebody keeps changing the /config key");
+    }
+
+    private void awaitMembers(ClusterConnector connector, Invitation invitation)
+            throws SetupException, InterruptedException {
+        String problem = "";
+        for (long start = System.nanoTime(); System.nanoTime() - start < START_TIMEOUT.toNanos(); ) {
+            try {
+                ClusterState state = cluster(connector).state();
+                if (state.leader().isPresent()
+                        && cluster(connector).config().isPresent()
+                        && nodes.stream()
+                                .allMatch(node -> node.witness()
+                                        || state.member(node.name()).isPresent())) {
+                    return;
+                }
+                problem = "the leader or a member is missing";
+            } catch (CtlException notYet) {
+                problem = notYet.getMessage();
+            }
+            invitation.report("Waiting for the new quorum.");
+            Thread.sleep(POLL.toMillis());
+        }
+        throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes() + " minutes ("
+                + problem + "); 'journalctl -u pgregent' on each node shows what its agent waits for");
+    }
+
+    private String summary(List<String> notes) {
+        return """
+
+                The secrets are replaced on %s. The files of other machines no longer open this cluster.
+                %s
+                Give the clients %s in place of the bundle, so that they stop trusting the former CA.
+                The new passwords are in %s.""".formatted(
+                        nodes.stream().map(Node::name).sorted().collect(Collectors.joining(", ")),
+                        notes.stream()
+                                .filter(note -> !note.isEmpty())
+                                .map(note -> note + "\n")
+                                .collect(Collectors.joining()),
+                        configDir.resolve(NodeFiles.CA_CERTIFICATE),
+                        configDir.resolve(NodeFiles.NODE));
+    }
+}

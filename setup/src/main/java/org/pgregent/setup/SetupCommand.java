@@ -1,0 +1,136 @@
+package org.pgregent.setup;
+
+import ch.qos.logback.classic.Level;
+import ch.qos.logback.classic.Logger;
+import java.io.ByteArrayOutputStream;
+import java.io.Console;
+import java.io.File;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.Callable;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.config.schema.ConfigException;
+import org.pgregent.ctl.client.ClusterConnector;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.HttpMemberApi;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.ctl.console.Terminal;
+import org.pgregent.host.AsUser;
+import org.slf4j.LoggerFactory;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+/** The base class of the commands in this package. */
+@Command(sortOptions = false, usageHelpWidth = 120)
+abstract class SetupCommand implements Callable<Integer> {
+
+    static final Path CONFIG_DIR = Path.of("/etc/pgregent");
+
+    @SuppressWarnings("UnusedVariable") // read by picocli through reflection
+    @Option(
+            names = {"-h", "--help"},
+            usageHelp = true,
+            description = "Show this help.")
+    private boolean help;
+
+    /** Hidden, because the systemd unit reads only the default directory. Tests run several nodes on one machine. */
+    @Option(names = "--config-dir", hidden = true)
+    Path configDir = CONFIG_DIR;
+
+    @Override
+    public final Integer call() throws InterruptedException {
+        // ZooKeeper's client may log a stack trace when it is closed. Real failures arrive as exceptions.
+        if (LoggerFactory.getLogger("org.apache.zookeeper") instanceof Logger zooKeeper) {
+            zooKeeper.setLevel(Level.OFF);
+        }
+        try {
+            run();
+            return 0;
+        } catch (IOException | GeneralSecurityException | ConfigException | CtlException | IllegalArgumentException e) {
+            System.err.println("Error: " + Terminal.harmless(describe(e)));
+            return 1;
+        }
+    }
+
+    abstract void run()
+            throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException;
+
+    static String describe(Exception e) {
+        return e instanceof FileSystemException file && file.getReason() == null
+                ? file.getFile() + ": " + e.getClass().getSimpleName()
+                : String.valueOf(e.getMessage());
+    }
+
+    static void requireRoot() throws SetupException {
+        if (!AsUser.isRunningAsRoot()) {
+            throw new SetupException("this command must run as root: repeat it with sudo");
+        }
+    }
+
+    /** Reads the configuration of a node that {@code regent init} or {@code regent join} has set up. */
+    ClientConfig config() throws SetupException, ConfigException {
+        requireRoot();
+        if (!Files.exists(configDir.resolve(ServerList.FILE))) {
+            throw new SetupException(configDir.resolve(ServerList.FILE) + " does not exist: run this command on a node"
+                    + " that 'regent init' or 'regent join' has set up. For other clusters, see docs/quorum.md");
+        }
+        return read(configDir);
+    }
+
+    static ClientConfig read(Path configDir) throws ConfigException {
+        return ClientConfig.read(Optional.of(configDir), Map.of(), Optional.empty());
+    }
+
+    static String text(ClientConfig config, String key) throws SetupException {
+        return config.text(key)
+                .orElseThrow(() -> new SetupException(
+                        key + " is missing in this node's configuration: set it, because this command needs it"));
+    }
+
+    /** Reads a token from the terminal without echo, or from standard input. */
+    static String readToken() throws IOException {
+        Optional<Console> console = Optional.ofNullable(System.console());
+        return console.isPresent()
+                ? new String(Objects.requireNonNullElse(console.get().readPassword("Token: "), new char[0]))
+                : readLine();
+    }
+
+    static String readLine() throws IOException {
+        // Nothing is read ahead, because the next line may answer the next question.
+        ByteArrayOutputStream line = new ByteArrayOutputStream();
+        for (int next = System.in.read(); next >= 0 && next != '\n'; next = System.in.read()) {
+            line.write(next);
+        }
+        return line.toString(StandardCharsets.UTF_8);
+    }
+
+    static ClusterConnector connector(ClientConfig config) {
+        return new ClusterConnector(config, Optional.empty(), new HttpMemberApi(config, false), config::connect);
+    }
+
+    static AsUser postgres() throws IOException, InterruptedException {
+        return AsUser.named("postgres")
+                .orElseThrow(() -> new SetupException("the user postgres does not exist: install postgresql-common"));
+    }
+
+    /** Runs a program and returns its output. */
+    static String execute(String... command) throws IOException, InterruptedException {
+        Process process = new ProcessBuilder(command)
+                .redirectErrorStream(true)
+                .directory(new File("/"))
+                .start();
+        process.getOutputStream().close();
+        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
+        if (process.waitFor() != 0) {
+            throw new SetupException("'" + String.join(" ", command) + "' failed: " + output);
+        }
+        return output;
+    }
+}

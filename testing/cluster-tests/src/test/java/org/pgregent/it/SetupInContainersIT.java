@@ -1,0 +1,305 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.Connection;
+import java.sql.DriverManager;
+import java.sql.ResultSet;
+import java.sql.SQLException;
+import java.sql.Statement;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.dcs.testkit.Docker;
+
+/** Follows docs/getting-started.md with the Debian package, on containers that run systemd, while a client writes. */
+@Tag("release")
+@Tag("heavy")
+@Tag("setup")
+@Tag("packaging")
+@Timeout(1800)
+class SetupInContainersIT {
+
+    private static final String BOOT =
+            "mount -o remount,rw /sys/fs/cgroup; mount -o remount,rw /sys/fs/cgroup/systemd; exec /lib/systemd/systemd";
+
+    private final String network = "pgregent-setup-" + UUID.randomUUID();
+    private final List<String> machines = new ArrayList<>();
+    private final List<Long> acknowledged = new CopyOnWriteArrayList<>();
+    private final AtomicLong longestWait = new AtomicLong();
+    private final AtomicLong errors = new AtomicLong();
+    private volatile boolean finished;
+
+    @TempDir
+    Path directory;
+
+    @BeforeEach
+    void createNetwork() throws Exception {
+        Docker.awaitReady();
+        docker("network", "create", network).succeeds();
+    }
+
+    @AfterEach
+    void removeMachines() throws Exception {
+        finished = true;
+        for (String name : machines) {
+            SetupProcess log = on(name, "journalctl --no-pager -o cat -u pgregent");
+            log.process().waitFor();
+            System.out.println("--- " + name + "\n" + log.text());
+            docker("rm", "-f", network + name).succeeds();
+        }
+        docker("network", "rm", network).succeeds();
+    }
+
+    @Test
+    void threeCommandsCreateAClusterThatSurvivesALostMachineANewOneAndAnUpgrade() throws Exception {
+        // n4 is needed later, but Docker would then give it the address of the killed machine.
+        for (String name : List.of("n1", "n2", "n3", "n4")) {
+            boot(name);
+        }
+        on("n1", "systemctl start pgregent").exitsWith(1);
+
+        long began = System.nanoTime();
+        SetupProcess init = on("n1", printed("--nodes"));
+        SetupProcess second = on("n2", printed("regent join").replace("regent1-…", init.token()));
+        SetupProcess third = on("n3", "regent join --yes " + init.token());
+        System.out.println(init.succeeds());
+        on("n1", "su - postgres -c \"psql -c 'CREATE TABLE acks (number bigint PRIMARY KEY)'\"")
+                .succeeds();
+        System.out.printf("MEASURED from init to the first commit: %.1f s%n", (System.nanoTime() - began) / 1e9);
+        second.succeeds();
+        assertThat(third.succeeds()).contains("n1 primary", "n2 standby", "n3 standby", "loss of one machine");
+        assertThat(on("n2", "regentctl list").succeeds()).contains("Leader", "Quorum Standby");
+        assertThat(on("n2", "runuser -u nobody regentctl list").exitsWith(1)).contains("sudo");
+        assertThat(on("n2", "ls /tmp").succeeds()).doesNotContain("regentctl");
+
+        String password = on("n1", "grep -A2 superuser: /etc/pgregent/node.yml").awaitOutput("[0-9a-f]{40}");
+        String url = "jdbc:" + init.awaitOutput("postgresql://[^?]+")
+                + "?targetServerType=primary&sslmode=require&connectTimeout=2&socketTimeout=5&hostRecheckSeconds=0";
+        CompletableFuture<Void> writer = CompletableFuture.runAsync(() -> write(url, password));
+        awaitMoreRows();
+
+        // The loss of the ZooKeeper leader delays the primary's lease renewal.
+        String first = primaryStart(url, password);
+        String standby = leadsZooKeeper("n2") ? "n2" : "n3";
+        longestWait.set(0);
+        docker("network", "disconnect", network, network + standby).succeeds();
+        SetupProcess.await(standby + " to be absent", () -> health("n1").contains(standby + " is absent"));
+        docker("network", "connect", "--alias", standby + ".example", network, network + standby)
+                .succeeds();
+        awaitTwoSynchronousStandbys("n1");
+        System.out.printf(
+                "MEASURED without commits after a standby's machine was lost: %.1f s%n", longestWait.get() / 1e9);
+        assertThat(primaryStart(url, password)).isEqualTo(first);
+
+        // In the worst case, the primary's machine also has the ZooKeeper leader.
+        String lost = leadsZooKeeper("n1") ? "n1" : leadsZooKeeper("n2") ? "n2" : "n3";
+        String one = lost.equals("n2") ? "n1" : "n2";
+        String other = lost.equals("n3") ? "n1" : "n3";
+        if (!lost.equals("n1")) {
+            on("n1", printed("switchover") + " --force --candidate " + lost).succeeds();
+        }
+        String standbys =
+                "su - postgres -c \"psql -XAtc 'SELECT sync_state FROM pg_stat_replication'\" | grep -c quorum | grep -x 2";
+        SetupProcess.await(
+                "both standbys to follow " + lost,
+                () -> on(lost, standbys).process().waitFor() == 0);
+        awaitTwoSynchronousStandbys(lost);
+        awaitMoreRows();
+        assertThat(leadsZooKeeper(lost)).as("%s leads ZooKeeper", lost).isTrue();
+
+        // A machine that loses power closes no connection.
+        longestWait.set(0);
+        docker("network", "disconnect", network, network + lost).succeeds();
+        docker("kill", network + lost).succeeds();
+        awaitMoreRows();
+        System.out.printf(
+                "MEASURED without commits after the machine of the primary and ZooKeeper leader was killed: %.1f s%n",
+                longestWait.get() / 1e9);
+
+        String primary = primaryStart(url, password);
+        errors.set(0);
+        SetupProcess.await("a running leader, and " + lost + "'s key to expire", () -> {
+            String members = on(other, "regentctl list || true").succeeds();
+            return members.matches("(?s).*Leader\\W+running.*") && !members.contains("| " + lost + " ");
+        });
+        on(other, "echo y | " + printed("remove-node").replace("NAME", lost)).succeeds();
+        on(one, printed("refresh")).succeeds();
+        // n4 joins under a host name that no reverse lookup returns.
+        SetupProcess invite = on(one, printed("invite"));
+        assertThat(on("n4", "echo " + invite.token() + " | regent join --yes --address n4.example")
+                        .succeeds())
+                .contains("n4 standby")
+                .doesNotContain(lost + " DOWN");
+        invite.succeeds();
+        assertThat(on(other, printed("refresh")).succeeds())
+                .contains(one, other, "n4")
+                .doesNotContain(lost + ",");
+        on(one, "regent renew").succeeds();
+        awaitMoreRows();
+        assertThat(primaryStart(url, password)).isEqualTo(primary);
+        System.out.println("MEASURED client errors while a node was removed and one added: " + errors.getAndSet(0));
+
+        on(one, "regentctl pause --wait").succeeds();
+        for (String name : List.of(one, other, "n4")) {
+            String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
+            on(
+                            name,
+                            "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/' /next/DEBIAN/control && dpkg-deb -Znone -b /next")
+                    .succeeds();
+            assertThat(on(name, "dpkg -i /next.deb").succeeds()).contains("pause --wait", "systemctl restart pgregent");
+            assertThat(on(name, "systemctl restart pgregent && systemctl show -p MainPID pgregent")
+                            .succeeds())
+                    .isNotEqualTo(agent);
+            SetupProcess.await("only the pause to be reported", () -> health(name)
+                    .matches("If the primary .*\\s+WARNING: The cluster is paused.*\\s*"));
+        }
+        on(one, "regentctl resume --wait").succeeds();
+        awaitTwoSynchronousStandbys(one);
+        awaitMoreRows();
+        assertThat(primaryStart(url, password)).isEqualTo(primary);
+        System.out.println(
+                "MEASURED client errors while the package was upgraded and the agents were restarted: " + errors.get());
+        finished = true;
+        writer.get();
+        Set<Long> stored = new HashSet<>();
+        try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                ResultSet rows = connection.createStatement().executeQuery("SELECT number FROM acks")) {
+            while (rows.next()) {
+                stored.add(rows.getLong(1));
+            }
+        }
+        assertThat(acknowledged).allMatch(stored::contains);
+        assertThat(errors).as("client errors during the upgrade").hasValue(0);
+    }
+
+    /** Returns the page's command that contains the fragment, without sudo, which the containers lack. */
+    private String printed(String fragment) throws IOException {
+        return new DocPage("getting-started.md", directory)
+                .with("sudo ", "")
+                .block(fragment)
+                .strip();
+    }
+
+    /** Only the ZooKeeper leader listens on port 2888 (0B48). */
+    private boolean leadsZooKeeper(String machine) throws Exception {
+        return on(machine, "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*");
+    }
+
+    private String health(String machine) throws Exception {
+        SetupProcess health = on(machine, "regentctl health");
+        health.process().waitFor();
+        return health.text();
+    }
+
+    private void awaitTwoSynchronousStandbys(String machine) throws Exception {
+        SetupProcess.await("two synchronous standbys", () -> {
+            String report = health(machine);
+            return report.matches("(?s)If the primary fails now, n. or n. takes over .* no commit is lost.*")
+                    && !report.contains("DCS server");
+        });
+    }
+
+    private void boot(String name) throws Exception {
+        Path deb;
+        try (Stream<Path> built = Files.list(Path.of("../../launcher/deb/target"))) {
+            deb = built.filter(file -> file.toString().endsWith("_all.deb"))
+                    .findFirst()
+                    .orElseThrow(() -> new IOException("the package is missing: run mvn -Pdeb package"));
+        }
+        docker(systemdContainer(network + name, name, network)).succeeds();
+        machines.add(name);
+        docker("cp", deb.toString(), network + name + ":/pgregent.deb").succeeds();
+        SetupProcess.await(
+                "Debian's own server",
+                () -> on(name, "systemctl is-active postgresql@15-main")
+                                .process()
+                                .waitFor()
+                        == 0);
+        assertThat(on(name, "dpkg -i /pgregent.deb").succeeds()).contains("up to a minute", "regent init");
+    }
+
+    /** Returns the arguments for docker that start a container with systemd. */
+    static String[] systemdContainer(String name, String hostname, String network) {
+        // The label lets bin/dev/test-containers remove the containers of a killed test.
+        String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
+                + (network.equals("bridge") ? "" : " --network-alias %2$s.example")
+                + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
+                + " -e container=docker pgregent-test-systemd sh -c";
+        return Stream.concat(Stream.of(run.formatted(name, hostname, network).split(" ")), Stream.of(BOOT))
+                .toArray(String[]::new);
+    }
+
+    private void write(String url, String password) {
+        long number = 0;
+        long last = System.nanoTime();
+        while (!finished) {
+            try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                    Statement statement = connection.createStatement()) {
+                while (!finished) {
+                    statement.execute("INSERT INTO acks VALUES (" + ++number + ")");
+                    longestWait.accumulateAndGet(System.nanoTime() - last, Math::max);
+                    last = System.nanoTime();
+                    acknowledged.add(number);
+                    pause();
+                }
+            } catch (SQLException e) {
+                errors.incrementAndGet();
+                pause();
+            }
+        }
+    }
+
+    private void pause() {
+        try {
+            Thread.sleep(100);
+        } catch (InterruptedException e) {
+            finished = true;
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    private void awaitMoreRows() throws Exception {
+        int before = acknowledged.size();
+        SetupProcess.await("more commits", () -> acknowledged.size() > before + 20);
+    }
+
+    /** Identifies the primary's postmaster. */
+    private static String primaryStart(String url, String password) throws SQLException {
+        try (Connection connection = DriverManager.getConnection(url, "postgres", password);
+                ResultSet row = connection
+                        .createStatement()
+                        .executeQuery("SELECT inet_server_addr() || ' ' || pg_postmaster_start_time()")) {
+            row.next();
+            return row.getString(1);
+        }
+    }
+
+    private SetupProcess on(String machine, String command) throws IOException {
+        return docker("exec", network + machine, "sh", "-c", command);
+    }
+
+    private SetupProcess docker(String... arguments) throws IOException {
+        return SetupProcess.start(
+                directory,
+                Stream.concat(Stream.of("docker"), Stream.of(arguments)).toList(),
+                Map.of(),
+                "");
+    }
+}
