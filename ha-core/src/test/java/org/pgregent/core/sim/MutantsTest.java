@@ -43,6 +43,8 @@ class MutantsTest {
     private static String modeFor(Mutant mutant) {
         return switch (mutant.name()) {
             case "sync-map" -> "synchronous,failsafe";
+            // In asynchronous mode, a successor within maximum_lag_on_failover suffices.
+            case "shutdown-skips-wal-wait" -> "synchronous,no-failsafe";
             case "sync-members" -> "on,no-failsafe";
             case "sync-votes", "sync-outsider", "sync-no-primary-conninfo" -> "quorum,no-failsafe";
             case "sync-never-empty", "sync-gate-restart", "sync-gate-promotion", "sync-new-line" ->
