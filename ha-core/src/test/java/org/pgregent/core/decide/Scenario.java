@@ -66,15 +66,17 @@ import org.pgregent.core.model.WalEnd;
  *     pgregent                   runs pgregent
  *     saved-floor=90             has saved a floor that the DCS has lost
  *     poolers=serving|drained    has poolers
+ *     no-address                 has published no conn_url
  *     outside                    follows a primary that is not a member in this DCS
  *     not-streaming              does not stream from this node
  *     promoted                   is about to become primary
  *     standby_leader, ready=a    leads a standby cluster; reports logical slot a as ready
  * node replica lsn=90 tl=1 started=-60s pending request=restart/role:replica
  *     lease=none|lost|15s        15s is the time until a primary must stop
+ *     unusable-config            the agent has rejected the dynamic configuration
  *     old-ttl                    the ttl of the lease differs from the configured ttl
  *     poolers=serving|paused|drained, session=cooperating|plain   the session is in a transaction
- *     guard=absent|idle|armed
+ *     guard=absent|idle|armed|beyond-lease
  *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
  *     copied, moved              was a member on another machine, or under another scope
@@ -97,6 +99,7 @@ import org.pgregent.core.model.WalEnd;
  *     draining=1s drainSeen=1s   the time since this leader began a drain, and since it saw the key
  *     cooperated                 the last listing of the sessions contained a cooperating one
  *     stopSeen                   this node has seen the leader that wrote the key stop PostgreSQL
+ *     justRenewed                the previous HA cycle renewed the lease
  *     backingOff                 the failed tasks may not be repeated yet
  *     acquiredOnRequest          this node acquired the leader key because of the /failover key
  *     backoff=20s                how much longer this node stays out of the leader election
@@ -183,7 +186,7 @@ final class Scenario {
     /** Runs the decider on the given cluster view instead of the view that the scenario text describes. */
     Decision decide(Decider decider, ClusterView cluster) {
         DynamicConfig given = cluster.config().map(Versioned::value).orElse(new DynamicConfig(config));
-        Settings settings = Settings.from(given, Duration.ofSeconds(20));
+        Settings settings = Settings.from(node.has("unusable-config") ? new DynamicConfig(Map.of()) : given, Duration.ofSeconds(20));
         Now now = new Now(NOW, WALL, 0);
         NodeView own = nodeView(postgres(settings));
         return decider.decide(cluster.correctedBy(cluster.evidence(), own), own, settings, now, memoryNow());
@@ -235,7 +238,8 @@ final class Scenario {
                 .findFirst()
                 .orElse("replica");
         fields.put("role", role);
-        if (w.has("outside")) {
+        if (w.has("no-address")) { fields.remove("conn_url"); }
+if (w.has("outside")) {
             fields.put(MemberView.OUTSIDE, "far:5432");
         }
         if (w.has("not-streaming")) {
@@ -645,7 +649,8 @@ final class Scenario {
             case "absent" -> GuardView.ABSENT;
             case "nowatchdog" -> new GuardView(true, Optional.empty(), Duration.ZERO, true);
             case "idle" -> new GuardView(true, Optional.empty());
-            case "late" ->
+            case "beyond-lease" -> new GuardView(true, Optional.of(NOW + Duration.ofSeconds(60).toNanos()));
+case "late" ->
                 new GuardView(true, Optional.of(NOW + Duration.ofSeconds(2).toNanos()));
             default ->
                 new GuardView(
@@ -753,9 +758,7 @@ final class Scenario {
         return new LeaderMemory(
                 memory.has("led") ? Optional.of(LEASE) : Optional.empty(),
                 memory.has("led"),
-                Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())),
-                false,
-                ago("broken"),
+                Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())), memory.has("justRenewed"), ago("broken"),
                 new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
                 memory.number("stuckAt").map(Lsn::new),
                 false,
@@ -812,7 +815,7 @@ final class Scenario {
         Optional<RestartMemory.Restarting> underWay = memory.get("restarting")
                 .map(text -> text.split("/", 2))
                 .map(parts -> new RestartMemory.Restarting(
-                        Optional.of(parts.length > 1 ? Long.parseLong(parts[1]) : 7),
+                        Optional.of(parts.length > 1 ? parts[1] : "7").filter(id -> !id.equals("none")).map(Long::valueOf),
                         new RestartRequest(memory.has("no-drain") ? Map.of("drain", false) : Map.of()),
                         parts[0].equals("STOP")));
         Optional<RestartPlan> planned = memory.get("scheduled")

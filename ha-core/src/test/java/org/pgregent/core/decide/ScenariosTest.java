@@ -51,6 +51,16 @@ class ScenariosTest {
     }
 
     @Test
+    void everyPlaceThatDecidesIsReachedByAScenario() throws Exception {
+        DecisionSites.run(ScenariosTest.class, "decideAll");
+        assertThat(DecisionSites.unreached()).as("places in the rules that decide in no scenario").isEmpty();
+    }
+
+    static void decideAll() throws IOException {
+        cases().forEach(ScenarioCase::actual);
+    }
+
+    @Test
     void everyRuleIsCoveredByAScenario() throws IOException {
         TreeSet<String> uncovered = new TreeSet<>();
         RuleBook.RULES.forEach(rule -> uncovered.add(rule.sentence()));
