@@ -214,6 +214,11 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .orElse(false);
     }
 
+    /** Returns how often in a row the task has failed. */
+    public int failures(TaskKind kind) {
+        return memory.failure(kind).map(TaskMemory.Failure::times).orElse(0);
+    }
+
     Optional<TaskView> justFinished() {
         return node.task().filter(t -> !t.isRunning() && t.id() > memory.tasks().lastEnded());
     }
@@ -269,11 +274,14 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Delays a start as primary until this node's member key shows the new role; returns empty once it does.
+     * Delays a start as primary until the guard has the deadline and this node's member key shows the new role.
      * Example: leader n2 restarts its crashed PostgreSQL. Meanwhile an operator deletes the leader key, and n3 acquires
      * it. Only n2's member key shows n3 that n2 may accept writes.
      */
-    public Optional<Decision> announceStart(Memory next) {
+    public Optional<Decision> prepareStartAsPrimary(Memory next) {
+        if (!guardCovers()) {
+            return thenSoon("not starting as primary until the guard has confirmed the lease deadline", next, Duration.ofMillis(50));
+        }
         return isPublishedAsPrimary()
                 ? Optional.empty()
                 : then(
@@ -518,6 +526,31 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     public Optional<Decision> start(Action.Task task, String because, Memory next) {
         return decide(task, because, next, Duration.ofSeconds(1));
+    }
+
+    /** Starts a task that can fail. After a failure, it waits until the task may be repeated, which blocks all later rules. */
+    public Optional<Decision> attempt(Action.Task task, String because) {
+        return attempt(task, because, memory);
+    }
+
+    public Optional<Decision> attempt(Action.Task task, String because, Memory next) {
+        return attemptOrSkip(task, because, next).or(() -> awaitRetry(task.kind()));
+    }
+
+    /** Like {@link #attempt}, but leaves the HA cycle to the later rules until the task may be repeated. */
+    public Optional<Decision> attemptOrSkip(Action.Task task, String because) {
+        return attemptOrSkip(task, because, memory);
+    }
+
+    public Optional<Decision> attemptOrSkip(Action.Task task, String because, Memory next) {
+        return backingOff(task.kind()) ? Optional.empty() : start(task, because + lastFailure(task.kind()), next);
+    }
+
+    /** The waiting half of {@link #attempt}, for a rule that has further steps before it starts the task. */
+    public Optional<Decision> awaitRetry(TaskKind kind) {
+        return backingOff(kind)
+                ? waitBecause("waiting before the next attempt: " + kind.description() + lastFailure(kind), Duration.ofSeconds(1))
+                : Optional.empty();
     }
 
     /** Returns the maximum interval between two lease renewals. */

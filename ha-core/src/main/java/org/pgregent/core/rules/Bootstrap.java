@@ -114,9 +114,7 @@ final class Bootstrap {
             return s.waitBecause("DCS is not accessible", SOON);
         }
         if (s.repairsAsStandbyLeader()) {
-            return s.backingOff(TaskKind.CLONE)
-                    ? awaitCloneRetry(s)
-                    : cloneSource(s, "replacing the diverged data of the standby leader with a clone of the source");
+            return cloneSource(s, "replacing the diverged data of the standby leader with a clone of the source");
         }
         if (s.iLead()) {
             String why = "data dir empty and currently leader";
@@ -152,9 +150,7 @@ final class Bootstrap {
                     + "; this node cannot create a cluster, because its configuration has no bootstrap section");
         }
         if (s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
-            return awaitCloneRetry(s);
-        }
-        if (s.node().tags().noFailover()) {
+            return s.awaitRetry(TaskKind.CLONE); } if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
         }
         if (s.cluster().status().isPresent() || s.cluster().history().isPresent()) {
@@ -207,14 +203,12 @@ final class Bootstrap {
                 : Optional.empty();
     }
 
-    private static Optional<Decision> awaitCloneRetry(Situation s) {
-        return s.waitBecause("waiting before retrying the clone" + s.lastFailure(TaskKind.CLONE), SOON);
-    }
+    
 
     /** Clones the source of a standby cluster. Without one, only the methods marked no_leader can succeed. */
     private static Optional<Decision> cloneSource(Situation s, String why) {
         String from = s.source().map(source -> "from " + source.name()).orElse("(without leader)");
-        return s.start(new Action.Clone(s.source(), from), why);
+        return s.attempt(new Action.Clone(s.source(), from), why);
     }
 
     private static Optional<Decision> cloneFromMember(Situation s) {
@@ -227,9 +221,7 @@ final class Bootstrap {
             return s.waitBecause(
                     "waiting for leader %s to write the config key before cloning".formatted(leader), SOON);
         }
-        if (s.backingOff(TaskKind.CLONE)) {
-            return awaitCloneRetry(s);
-        }
+        
         Optional<Upstream> replica = chooseCloneSource(s).flatMap(MemberView::asUpstream);
         if (replica.isPresent()) {
             return cloneFrom(s, replica.get(), "from replica '%s'");
@@ -256,7 +248,7 @@ final class Bootstrap {
 
     private static Optional<Decision> cloneFrom(Situation s, Upstream source, String format) {
         String from = format.formatted(source.name());
-        return s.start(new Action.Clone(Optional.of(source), from), "trying to bootstrap " + from);
+        return s.attempt(new Action.Clone(Optional.of(source), from), "trying to bootstrap " + from);
     }
 
     static Optional<Decision> afterInitDb(Situation s) {

@@ -83,15 +83,12 @@ final class Following {
                 || alreadyFollowing
                 || wouldResume
                 || s.node().promotionRequested()
-                || s.backingOff(TaskKind.FOLLOW)) {
+                ) {
             return Optional.empty();
         }
-        return s.start(
-                new Action.Follow(wanted),
-                (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
+        return s.attemptOrSkip(new Action.Follow(wanted), (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
                         + "changing primary_conninfo: following "
-                        + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s)
-                        + s.lastFailure(TaskKind.FOLLOW));
+                        + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s));
     }
 
     /** Names the priority of a new leader that took the leader key before this standby had evaluated the election. */
@@ -229,8 +226,7 @@ final class Following {
 
     private static Optional<Decision> compareTimelines(Situation s) {
         return s.rewindSource()
-                .filter(leader -> !s.backingOff(TaskKind.CHECK_DIVERGENCE))
-                .flatMap(leader -> s.start(
+                .flatMap(leader -> s.attemptOrSkip(
                         new Action.CheckDivergence(leader),
                         "not streaming from leader %s on timeline %s: comparing timelines"
                                 .formatted(
@@ -270,9 +266,7 @@ final class Following {
     private static Optional<Decision> restartOnce(Situation s, RecoveryMemory.DivergenceResult verdict) {
         boolean tooEarly =
                 s.now().since(verdict.sinceNanos()).compareTo(s.settings().ttl()) < 0;
-        return tooEarly || verdict.restarted() || s.backingOff(TaskKind.RESTART_REPLICA)
-                ? Optional.empty()
-                : s.start(
+        return tooEarly || verdict.restarted() ? Optional.empty() : s.attemptOrSkip(
                         new Action.RestartReplica(s.wantedUpstream(), Optional.empty()),
                         "this standby is not streaming although its WAL has not diverged: restarting PostgreSQL once",
                         s.memory().with(s.memory().recovery().restarted()));

@@ -356,12 +356,8 @@ final class Handover {
                             .formatted(Successor.CONFIRM_TIMEOUT.toSeconds(), control.checkpoint()));
         }
         Memory next = handover.phase() == Phase.STOP ? enterPhase(s, Phase.CONFIRM) : s.memory();
-        return candidates.isEmpty() || Successor.wereJustQueried(s)
-                ? s.thenSoon(
-                        request.description() + ": waiting until a member has received the shutdown checkpoint",
-                        next,
-                        SOON)
-                : queryMembers(s, request, candidates, next);
+        return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s) ? s.thenSoon(
+                        request.description() + ": waiting until a member has received the shutdown checkpoint", next, SOON) : s.then(new Action.ProbeMembers(candidates), request.description() + ": waiting until a member has received the shutdown checkpoint", next);
     }
 
     private static boolean hasRecentResponses(Situation s) {
@@ -449,10 +445,7 @@ final class Handover {
                     why + ": PostgreSQL does not start" + s.lastFailure(TaskKind.START_PRIMARY),
                     next.with(next.handover().cancelled()));
         }
-        if (!s.guardCovers()) {
-            return s.thenSoon(why + ": waiting for the guard to confirm the lease deadline", next, SOON);
-        }
-        Optional<Decision> announcing = s.announceStart(next);
+        Optional<Decision> announcing = s.prepareStartAsPrimary(next);
         // Entering the phase again gives each attempt the full time to start.
         return announcing.or(() -> s.start(
                 new Action.StartPrimary(), why + ": starting as primary again", enterPhase(s, Phase.TAKE_BACK)));

@@ -28,13 +28,11 @@ final class Housekeeping {
         boolean beingPromoted = s.node().promotionRequested() && s.postgres().standbySignal();
         return applied
                         || beingPromoted
-                        || s.backingOff(TaskKind.APPLY_CONFIGURATION)
+                        
                         || s.postgres().role().isEmpty() && !s.postgres().rejectsAgent()
                         || s.cluster().config().isEmpty()
                 ? Optional.empty()
-                : s.start(
-                        new Action.ApplyConfiguration(),
-                        "the dynamic configuration changed: applying it" + s.lastFailure(TaskKind.APPLY_CONFIGURATION));
+                : s.attemptOrSkip(new Action.ApplyConfiguration(), "the dynamic configuration changed: applying it");
     }
 
     /**

@@ -206,11 +206,9 @@ final class Promotion {
                 .flatMap(TaskView::endedNanos)
                 .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
                 .isPresent();
-        if (!checkpointed && !justTried && !s.busy() && !s.backingOff(TaskKind.CHECKPOINT)) {
-            return s.start(
+        if (!checkpointed && !justTried && !s.busy() ) { return s.attemptOrSkip(
                     new Action.Checkpoint(),
-                    "running a checkpoint after the promotion, so that pg_rewind on other nodes sees the new timeline"
-                            + s.lastFailure(TaskKind.CHECKPOINT));
+                    "running a checkpoint after the promotion, so that pg_rewind on other nodes sees the new timeline");
         }
         return Optional.empty();
     }

@@ -184,16 +184,7 @@ final class Recovery {
         if (recovery.isPresent()) {
             return recovery;
         }
-        return s.backingOff(TaskKind.START_REPLICA)
-                ? s.waitBecause(
-                        "waiting before the next attempt to start PostgreSQL" + s.lastFailure(TaskKind.START_REPLICA),
-                        Duration.ofSeconds(1))
-                : s.start(
-                        new Action.StartReplica(s.wantedUpstream(), lastTimeline(s)),
-                        (s.iLead()
-                                        ? "starting as a standby leader because i had the session lock"
-                                        : "starting as a secondary")
-                                + s.lastFailure(TaskKind.START_REPLICA));
+        return s.attempt(new Action.StartReplica(s.wantedUpstream(), lastTimeline(s)), s.iLead() ? "starting as a standby leader because i had the session lock" : "starting as a secondary");
     }
 
     /**
@@ -206,15 +197,9 @@ final class Recovery {
                     "waiting for leader %s to be up before comparing timelines".formatted(leader.name()),
                     Duration.ofSeconds(1));
         }
-        if (s.backingOff(TaskKind.CHECK_DIVERGENCE)) {
-            return s.waitBecause(
-                    "waiting before comparing timelines again" + s.lastFailure(TaskKind.CHECK_DIVERGENCE),
-                    Duration.ofSeconds(1));
-        }
-        return s.start(
+        return s.attempt(
                 new Action.CheckDivergence(leader),
-                "comparing timelines with leader %s before following it".formatted(leader.name())
-                        + s.lastFailure(TaskKind.CHECK_DIVERGENCE),
+                "comparing timelines with leader %s before following it".formatted(leader.name()),
                 s.memory().with(s.memory().recovery().comparing(s.comparedLeader())));
     }
 
@@ -236,11 +221,7 @@ final class Recovery {
             return Optional.empty();
         }
         if (found.isEmpty()) {
-            String why = "looking for commits that %s lacks, before any WAL is discarded".formatted(leader.name())
-                    + s.lastFailure(TaskKind.CHECK_COMMITS);
-            return s.backingOff(TaskKind.CHECK_COMMITS)
-                    ? s.waitBecause(why, Duration.ofSeconds(1))
-                    : s.start(new Action.CheckCommits(leader, kept), why);
+            return s.attempt(new Action.CheckCommits(leader, kept), "looking for commits that %s lacks, before any WAL is discarded".formatted(leader.name()));
         }
         if (s.isForcedCandidate() && !s.backingOff(TaskKind.START_REPLICA)) {
             return s.start(
@@ -283,10 +264,7 @@ final class Recovery {
         boolean mayRemove = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore)
                 || s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
         if (mayRemove && !s.paused()) {
-            if (s.backingOff(TaskKind.REMOVE_DATA)) {
-                return s.waitBecause(diverged + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
-            }
-            return s.start(new Action.RemoveData(leader), "reinitializing due to diverged timelines: " + diverged);
+            return s.attempt(new Action.RemoveData(leader), "reinitializing due to diverged timelines: " + diverged);
         }
         if (!rewindable) {
             String cause = s.settings().usePgRewind()
@@ -303,15 +281,7 @@ final class Recovery {
             return s.waitBecause(
                     "Waiting for checkpoint on %s before rewind".formatted(leader.name()), Duration.ofSeconds(1));
         }
-        if (s.backingOff(TaskKind.REWIND)) {
-            return s.waitBecause(
-                    diverged + "; pg_rewind will be retried shortly" + s.lastFailure(TaskKind.REWIND),
-                    Duration.ofSeconds(1));
-        }
-        return s.start(
-                new Action.Rewind(leader),
-                "running pg_rewind from %s".formatted(leader.name()) + s.lastFailure(TaskKind.REWIND));
-    }
+        return s.attempt(new Action.Rewind(leader), "running pg_rewind from " + leader.name()); }
 
     /**
      * Handles a timeline number that two nodes used, because this node failed before the DCS recorded its promotion.
@@ -319,13 +289,9 @@ final class Recovery {
      */
     private static Optional<Decision> handleDuplicateTimeline(Situation s, Control control) {
         Optional<Upstream> leader = s.rewindSource();
-        if (s.backingOff(TaskKind.REMOVE_DATA)) {
-            return s.waitBecause(
-                    describeDuplicateTimeline(control) + s.lastFailure(TaskKind.REMOVE_DATA), Duration.ofSeconds(1));
-        }
+        
         return s.settings().removeDataOnDivergence() && !s.paused() && leader.isPresent()
-                ? s.start(
-                        new Action.RemoveData(leader.get()),
+                ? s.attempt(new Action.RemoveData(leader.get()),
                         "reinitializing due to diverged timelines: " + describeDuplicateTimeline(control))
                 : s.waitBecause(describeDuplicateTimeline(control)
                         + ", which pg_rewind cannot repair. The data directory is kept: run 'regentctl reinit', or allow"
@@ -365,14 +331,7 @@ final class Recovery {
         if (!crashed || checked) {
             return Optional.empty();
         }
-        return s.backingOff(TaskKind.CRASH_RECOVERY)
-                ? s.waitBecause(
-                        "waiting before retrying crash recovery" + s.lastFailure(TaskKind.CRASH_RECOVERY),
-                        Duration.ofSeconds(1))
-                : s.start(
-                        new Action.RecoverCrash(),
-                        "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby"
-                                + s.lastFailure(TaskKind.CRASH_RECOVERY));
+        return s.attempt(new Action.RecoverCrash(), "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby");
     }
 
     static Optional<Decision> startForElection(Situation s) {

@@ -306,28 +306,12 @@ final class RestartAsLeader {
         if (refusal.isPresent()) {
             return refusal;
         }
-        TaskKind kind = asPrimary ? TaskKind.START_PRIMARY : TaskKind.START_REPLICA;
-        if (s.backingOff(kind)) {
-            return s.waitBecause(
-                    "waiting before the next attempt to start PostgreSQL" + s.lastFailure(kind), Duration.ofSeconds(1));
-        }
-        if (!asPrimary) {
-            return s.start(
+        if (!asPrimary) { return s.attempt(
                     new Action.StartReplica(Optional.empty(), Recovery.ownTimeline(s, control)),
-                    "starting as readonly because i had the session lock" + s.lastFailure(kind));
+                    "starting as readonly because i had the session lock"); }
+        if (s.backingOff(TaskKind.START_PRIMARY)) {
+            return s.awaitRetry(TaskKind.START_PRIMARY);
         }
-        if (!s.guardCovers()) {
-            return s.waitBecause(
-                    "not starting as primary until the guard has confirmed the lease deadline", Duration.ofMillis(200));
-        }
-        Optional<Decision> announcing = s.announceStart(s.memory());
-        return announcing.isPresent()
-                ? announcing
-                : s.start(
-                        new Action.StartPrimary(),
-                        (control.crashedAsPrimary()
-                                        ? "starting primary after failure"
-                                        : "starting as primary with the lock")
-                                + s.lastFailure(kind));
+        return s.prepareStartAsPrimary(s.memory()).or(() -> s.attempt(new Action.StartPrimary(), control.crashedAsPrimary() ? "starting primary after failure" : "starting as primary with the lock"));
     }
 }

@@ -21,85 +21,62 @@ final class RunningTask {
             return Optional.empty();
         }
         TaskView task = s.node().runningTask().orElseThrow();
-        if (task.kind().makesWritable() && s.cluster().reachable() && !s.iLead() && !s.paused()) {
-            return s.start(
-                    new Action.StopPostgres(true),
-                    "lost leader before " + task.kind().description()
-                            + ": stopping PostgreSQL, because it might otherwise become primary",
-                    s.memory().with(s.memory().fencing().stopping(false)));
-        }
-        if (task.kind() == TaskKind.PRE_PROMOTE && s.cluster().reachable() && !s.iLead()) {
-            return s.then(new Action.CancelTask(), "lost leader before promote");
-        }
-        // A restored backup has the cluster's system identifier, so it could be elected in place of the newer data.
-        if (task.kind() == TaskKind.INITDB && s.cluster().systemId().isPresent()) {
-            return s.thenSleep(
-                    new Action.CancelTask(),
-                    "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead",
-                    s.memory());
-        }
-        if (task.kind() == TaskKind.CRASH_RECOVERY && s.anotherLeads()) {
-            return s.then(
-                    new Action.CancelTask(),
-                    "another node is the leader: canceling crash recovery before it writes a checkpoint");
-        }
-        if ((task.kind() == TaskKind.CLONE || task.kind() == TaskKind.REINITIALIZE)
-                && s.iLead()
-                && !s.inStandbyCluster()) {
-            return s.thenSleep(
-                    new Action.CancelTask(),
-                    "the standby cluster is being promoted: canceling the clone, so that a member with data can take over",
-                    s.memory());
-        }
-        if (task.kind() == TaskKind.FETCH_SLOTS && (s.nobodyLeads() || s.iLead() && !s.inStandbyCluster())) {
-            return s.thenSleep(
-                    new Action.CancelTask(),
-                    "the primary is gone: canceling the copy of its logical slots",
-                    s.memory());
-        }
-        boolean awaitsStandby = (task.kind() == TaskKind.START_REPLICA || task.kind() == TaskKind.RESTART_REPLICA)
-                && s.postgres().isStartingStandby();
-        // A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup.
-        Optional<Decision> follow = awaitsStandby
-                ? Following.upstreamWhileStarting(s)
-                        .or(() -> s.paused() ? Optional.empty() : RestartAsLeader.releaseIfStandbyStillStarting(s))
+        return cancellation(s, task)
+                .or(() -> isOverdue(s, task) ? Optional.empty() : s.waitBecause(task.kind().description() + " in progress", SOON));
+    }
+
+    /** Returns the decision that ends or replaces a task whose result is no longer wanted. */
+    private static Optional<Decision> cancellation(Situation s, TaskView task) {
+        boolean lostKey = s.cluster().reachable() && !s.iLead();
+        boolean leadsAsPrimary = s.iLead() && !s.inStandbyCluster();
+        return switch (task.kind()) {
+            case START_PRIMARY, RESTART_PRIMARY, PROMOTE -> lostKey && !s.paused()
+                    ? s.start(
+                            new Action.StopPostgres(true),
+                            "lost leader before " + task.kind().description() + ": stopping PostgreSQL, because it might otherwise become primary",
+                            s.memory().with(s.memory().fencing().stopping(false)))
+                    : cancelLateStart(s, task);
+            case PRE_PROMOTE -> lostKey ? s.then(new Action.CancelTask(), "lost leader before promote") : Optional.empty();
+            // A restored backup has the cluster's system identifier, so it could be elected in place of the newer data.
+            case INITDB -> cancelIf(s, s.cluster().systemId().isPresent(),
+                    "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead");
+            case CRASH_RECOVERY -> s.anotherLeads()
+                    ? s.then(new Action.CancelTask(), "another node is the leader: canceling crash recovery before it writes a checkpoint")
+                    : Optional.empty();
+            case CLONE, REINITIALIZE -> cancelIf(s, leadsAsPrimary,
+                    "the standby cluster is being promoted: canceling the clone, so that a member with data can take over");
+            case FETCH_SLOTS -> cancelIf(s, s.nobodyLeads() || leadsAsPrimary, "the primary is gone: canceling the copy of its logical slots");
+            case START_REPLICA -> whileStandbyStarts(s);
+            case RESTART_REPLICA -> whileStandbyStarts(s).or(() -> cancelRestartIfNeeded(s, task));
+            default -> Optional.empty();
+        };
+    }
+
+    private static Optional<Decision> cancelIf(Situation s, boolean unwanted, String why) {
+        return unwanted ? s.thenSleep(new Action.CancelTask(), why, s.memory()) : Optional.empty();
+    }
+
+    /** A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup. */
+    private static Optional<Decision> whileStandbyStarts(Situation s) {
+        return s.postgres().isStartingStandby()
+                ? Following.upstreamWhileStarting(s).or(() -> s.paused() ? Optional.empty() : RestartAsLeader.releaseIfStandbyStillStarting(s))
                 : Optional.empty();
-        if (follow.isPresent()) {
-            return follow;
-        }
-        if (task.kind() == TaskKind.RESTART_REPLICA) {
-            Optional<Decision> restartCancelled = cancelRestartIfNeeded(s, task);
-            if (restartCancelled.isPresent()) {
-                return restartCancelled;
-            }
-        }
-        boolean lateStart = task.kind() == TaskKind.START_PRIMARY
-                && s.iLead()
-                && !s.paused()
-                && RestartAsLeader.timeLeftToStart(s).isNegative();
-        Optional<Decision> cancelled = lateStart
-                ? Successor.ifSuccessorExists(
-                        s,
-                        () -> s.then(
-                                new Action.CancelTask(),
-                                "stopped PostgreSQL because of startup timeout",
-                                Handover.abandon(s)))
+    }
+
+    private static Optional<Decision> cancelLateStart(Situation s, TaskView task) {
+        return task.kind() == TaskKind.START_PRIMARY && s.iLead() && !s.paused() && RestartAsLeader.timeLeftToStart(s).isNegative()
+                ? Successor.ifSuccessorExists(s, () -> s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout", Handover.abandon(s)))
                 : Optional.empty();
-        if (cancelled.isPresent()) {
-            return cancelled;
-        }
-        // Stop waiting for a task that hangs while PostgreSQL is down, so that the leader key can be released.
-        boolean hangs = s.iLead()
-                && s.postgres().role().isEmpty()
-                && task.kind().keepsPostgresRunning()
+    }
+
+    /**
+     * After one ttl, the later rules run despite a task that hangs while PostgreSQL is down, so that the leader key can be
+     * released, and despite a checkpoint that delays a requested failover.
+     */
+    private static boolean isOverdue(Situation s, TaskView task) {
+        boolean hangs = s.iLead() && s.postgres().role().isEmpty() && task.kind().keepsPostgresRunning();
+        return (hangs || s.isHandingOver(Phase.CHECKPOINT) && Handover.isFailover(s))
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        // If a failover was requested, wait at most one ttl for the checkpoint that precedes the shutdown.
-        boolean delaysFailover = s.isHandingOver(Phase.CHECKPOINT)
-                && Handover.isFailover(s)
-                && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
-        return hangs || delaysFailover
-                ? Optional.empty()
-                : s.waitBecause(task.kind().description() + " in progress", SOON);
     }
 
     /**

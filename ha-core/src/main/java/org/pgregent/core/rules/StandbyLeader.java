@@ -21,13 +21,7 @@ final class StandbyLeader {
         if (!s.iLead() || !s.node().mayBeWritable() || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
         }
-        int failed =
-                s.memory().failure(TaskKind.STOP).map(TaskMemory.Failure::times).orElse(0);
-        return failed > 0 && s.backingOff(TaskKind.STOP)
-                ? Optional.empty()
-                : s.start(
-                        new Action.StopPostgres(failed >= FAST_STOPS_MAX),
-                        "demoting to a standby cluster" + s.lastFailure(TaskKind.STOP),
+        return s.attemptOrSkip(new Action.StopPostgres(s.failures(TaskKind.STOP) >= FAST_STOPS_MAX), "demoting to a standby cluster",
                         s.memory().with(s.memory().handover().cancelled()));
     }
 

@@ -298,12 +298,7 @@ final class SyncLeader {
     }
 
     private static Optional<Decision> set(Situation s, StandbyNames names) {
-        return s.backingOff(TaskKind.SET_STANDBY_NAMES)
-                ? Optional.empty()
-                : s.start(
-                        new Action.SetStandbyNames(names),
-                        "setting synchronous_standby_names to '%s'%s"
-                                .formatted(names, s.lastFailure(TaskKind.SET_STANDBY_NAMES)),
+        return s.attemptOrSkip(new Action.SetStandbyNames(names), "setting synchronous_standby_names to '%s'".formatted(names),
                         s.memory()
                                 .withoutFailure(TaskKind.AWAIT_STANDBY_NAMES)
                                 .with(s.memory().sync().setting(s, names)));
@@ -312,9 +307,7 @@ final class SyncLeader {
     private static Optional<Decision> await(Situation s, StandbyNames names) {
         boolean wereEmpty = !s.memory().sync().commitsWait();
         boolean pointless = wereEmpty && s.node().isRunning(TaskKind.CHECKPOINT);
-        return names.isEmpty() || pointless || s.backingOff(TaskKind.AWAIT_STANDBY_NAMES)
-                ? Optional.empty()
-                : s.start(
+        return names.isEmpty() || pointless ? Optional.empty() : s.attemptOrSkip(
                         new Action.AwaitStandbyNames(names, wereEmpty),
                         "checking that all PostgreSQL processes use synchronous_standby_names = '%s'".formatted(names));
     }

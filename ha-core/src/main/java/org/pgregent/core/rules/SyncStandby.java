@@ -45,8 +45,7 @@ final class SyncStandby {
         }
         boolean reached =
                 s.walEnd().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
-        return reached && !s.backingOff(TaskKind.RECORD_CAUGHT_UP)
-                ? s.start(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
+        return reached ? s.attemptOrSkip(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
                 : Optional.empty();
     }
 

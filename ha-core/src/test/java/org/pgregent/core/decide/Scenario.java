@@ -76,7 +76,7 @@ import org.pgregent.core.model.WalEnd;
  *     unusable-config            the agent has rejected the dynamic configuration
  *     old-ttl                    the ttl of the lease differs from the configured ttl
  *     poolers=serving|paused|drained, session=cooperating|plain   the session is in a transaction
- *     guard=absent|idle|armed|beyond-lease
+ *     guard=absent|idle|armed
  *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
  *     copied, moved              was a member on another machine, or under another scope
@@ -173,7 +173,8 @@ final class Scenario {
                 case "memory" -> scenario.memory = new Tokens(rest);
                 case "failsafe" -> scenario.failsafe = new FailsafeTokens(new Tokens(rest).tokens);
                 case "peers" -> scenario.peers = new Tokens(rest);
-                default -> throw new IllegalArgumentException("not understood: " + line);
+                case "without" -> {}
+default -> throw new IllegalArgumentException("not understood: " + line);
             }
         }
         return scenario;
@@ -649,7 +650,7 @@ if (w.has("outside")) {
             case "absent" -> GuardView.ABSENT;
             case "nowatchdog" -> new GuardView(true, Optional.empty(), Duration.ZERO, true);
             case "idle" -> new GuardView(true, Optional.empty());
-            case "beyond-lease" -> new GuardView(true, Optional.of(NOW + Duration.ofSeconds(60).toNanos()));
+            
 case "late" ->
                 new GuardView(true, Optional.of(NOW + Duration.ofSeconds(2).toNanos()));
             default ->
@@ -760,8 +761,7 @@ case "late" ->
                 memory.has("led"),
                 Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())), memory.has("justRenewed"), ago("broken"),
                 new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
-                memory.number("stuckAt").map(Lsn::new),
-                false,
+                memory.number("stuckAt").map(Lsn::new), false,
                 new TreeMap<>());
     }
 

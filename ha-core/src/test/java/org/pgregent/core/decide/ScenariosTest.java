@@ -27,15 +27,23 @@ class ScenariosTest {
     private static final Decider DECIDER = new Decider(RuleBook.RULES);
 
     record ScenarioCase(Path file, int line, List<String> comment, List<String> situation, String answer) {
+        /** A line {@code without TEXT} leaves out the rule that begins so, to reach a check that only backs that rule up. */
+        Decision decide() {
+            Decider decider = new Decider(RuleBook.RULES.stream()
+                    .filter(rule -> situation.stream().noneMatch(input -> ("without " + rule.sentence()).startsWith(input)))
+                    .toList());
+            return Scenario.parse(situation).decide(decider);
+        }
+
         String actual() {
-            Decision d = Scenario.parse(situation).decide(DECIDER);
+            Decision d = decide();
             return "→ %s because \"%s\"%s"
                     .formatted(
                             d.action(), d.because(), d.memory().drain().held().isPresent() ? ", holding clients" : "");
         }
 
         String rule() {
-            return Scenario.parse(situation).decide(DECIDER).rule();
+            return decide().rule();
         }
     }
 
