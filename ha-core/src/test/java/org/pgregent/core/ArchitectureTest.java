@@ -29,6 +29,7 @@ class ArchitectureTest {
 
     private static final String MODEL = "org.pgregent.core.model..";
     private static final String DECIDE = "org.pgregent.core.decide..";
+    private static final String STOP = "org.pgregent.core.stop..";
     private static final String SYNC = "org.pgregent.core.sync..";
     private static final String RACE = "org.pgregent.core.race..";
     private static final String RULES = "org.pgregent.core.rules..";
@@ -87,14 +88,15 @@ class ArchitectureTest {
     @Test
     void decisionLogicUsesOnlyValueTypes() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES))
-                .should(onlyDependOnClassesThat(isAValue().or(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES)))));
+                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES))
+                .should(onlyDependOnClassesThat(
+                        isAValue().or(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES)))));
     }
 
     @Test
     void decisionLogicUsesNoClockRandomnessOrThreads() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES))
+                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES))
                 .should(never(ArchConditions.accessTargetWhere(accessesClockRandomnessOrThreads()))));
     }
 
@@ -104,23 +106,28 @@ class ArchitectureTest {
     }
 
     @Test
+    void thePlannedStopDependsOnlyOnTheModel() {
+        assertDependsOnlyOn(STOP, STOP, MODEL);
+    }
+
+    @Test
     void theDeciderDoesNotDependOnTheRules() {
-        assertDependsOnlyOn(DECIDE, DECIDE, MODEL);
+        assertDependsOnlyOn(DECIDE, DECIDE, STOP, MODEL);
     }
 
     @Test
     void leaderElectionDependsOnlyOnDecideAndModel() {
-        assertDependsOnlyOn(RACE, RACE, DECIDE, MODEL);
+        assertDependsOnlyOn(RACE, RACE, DECIDE, STOP, MODEL);
     }
 
     @Test
     void synchronousReplicationDependsOnlyOnDecideAndModel() {
-        assertDependsOnlyOn(SYNC, SYNC, DECIDE, MODEL);
+        assertDependsOnlyOn(SYNC, SYNC, DECIDE, STOP, MODEL);
     }
 
     @Test
     void rulesDependOnlyOnDecisionLogicAndModel() {
-        assertDependsOnlyOn(RULES, RULES, RACE, SYNC, DECIDE, MODEL);
+        assertDependsOnlyOn(RULES, RULES, RACE, SYNC, DECIDE, STOP, MODEL);
     }
 
     @Test
@@ -130,18 +137,19 @@ class ArchitectureTest {
 
     @Test
     void theClusterPackageDependsOnNeitherAgentNorRules() {
-        assertDependsOnlyOn(CLUSTER, CLUSTER, PORT, DECIDE, MODEL, DCS_SPI);
+        assertDependsOnlyOn(CLUSTER, CLUSTER, PORT, DECIDE, STOP, MODEL, DCS_SPI);
     }
 
     @Test
     void theAgentDependsOnNoOtherModuleThanTheDcsSpi() {
-        assertDependsOnlyOn(AGENT, AGENT, CLUSTER, PORT, RULES, DECIDE, MODEL, DCS_SPI);
+        assertDependsOnlyOn(AGENT, AGENT, CLUSTER, PORT, RULES, DECIDE, STOP, MODEL, DCS_SPI);
     }
 
     @Test
     void everyClassIsInAKnownPackage() {
         check(classes()
-                .should(ArchConditions.be(resideInAnyPackage(MODEL, DECIDE, RACE, SYNC, RULES, AGENT, CLUSTER, PORT))));
+                .should(ArchConditions.be(
+                        resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES, AGENT, CLUSTER, PORT))));
     }
 
     @Test

@@ -7,6 +7,7 @@ import java.util.Optional;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.decide.Announcement;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncState;
@@ -89,6 +90,9 @@ final class ExplainJson {
         json.put("because", cycle.decision().because());
         json.put("rule", cycle.decision().rule());
         json.put("at", StatusJson.time(cycle.wall()));
+        Announcement announced = Announcement.after(cycle.decision(), true, cycle.node(), cycle.settings());
+        announced.role().ifPresent(role -> json.put("announced_role", role.patroniName()));
+        json.put("announced_tags", announced.tags().all());
         json.put("revisit_in_ms", cycle.decision().revisitIn().toMillis());
         return json;
     }

@@ -21,6 +21,7 @@ import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Tags;
+import org.pgregent.core.stop.PlannedStop;
 
 /** Builds HA cycle records like those that a running agent publishes. */
 public final class Cycles {
@@ -35,11 +36,7 @@ public final class Cycles {
      * @param millis the time since the first HA cycle
      */
     public static Cycle at(
-            int millis,
-            String name,
-            ClusterView cluster,
-            PostgresView postgres,
-            Optional<HandoverMemory.Progress> handover) {
+            int millis, String name, ClusterView cluster, PostgresView postgres, Optional<PlannedStop> handover) {
         NodeView node = new NodeView(
                 new NodeName(name),
                 Tags.NONE,

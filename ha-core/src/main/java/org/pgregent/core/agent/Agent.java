@@ -10,19 +10,19 @@ import org.pgregent.core.cluster.ClusterReader;
 import org.pgregent.core.cluster.MemberFields;
 import org.pgregent.core.cluster.MemberWriter;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Announcement;
 import org.pgregent.core.decide.CallbackState;
 import org.pgregent.core.decide.Decider;
 import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.GuardDeadline;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Control;
-import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StandbyCluster;
@@ -89,9 +89,7 @@ public final class Agent implements AutoCloseable {
     private boolean lastSeenWritable;
     private Duration retryDelay = INITIAL_RETRY_DELAY;
 
-    /**
-     * The cluster state, saved when the other members are queried while the DCS is slow. The next cycle reuses it, because the members' responses would be too old to use after another slow DCS read.
-     */
+    /** The read that the next cycle reuses; see {@link Decision#keepsRead}. */
     private Optional<ClusterView> clusterAtPeerQuery = Optional.empty();
 
     public Agent(LocalNode local, Ports ports) {
@@ -254,12 +252,9 @@ public final class Agent implements AutoCloseable {
         decision.poolerPlan(cluster, settings).ifPresent(ports.clients()::apply);
         boolean done =
                 executor.run(decision.action(), new ActionExecutor.Context(cluster, node, settings, config, budget));
-        boolean queriesPeers =
-                decision.action() instanceof Action.ProbeMembers && clusterAtPeerQuery.isEmpty() && budget.isSlow();
-        boolean awaitsAnswers = decision.action() instanceof Action.Wait
-                && clusterAtPeerQuery.isPresent()
-                && node.peers().pending();
-        clusterAtPeerQuery = queriesPeers || awaitsAnswers ? Optional.of(keys) : Optional.empty();
+        clusterAtPeerQuery = decision.keepsRead(node, clusterAtPeerQuery.isPresent(), budget.isSlow())
+                ? Optional.of(keys)
+                : Optional.empty();
         // Skip the member key update if the current lease expires before the guard's deadline. The key would vanish
         // while PostgreSQL may still accept writes, and other members wait for an unresponsive primary only while its
         // member key exists.
@@ -297,7 +292,7 @@ public final class Agent implements AutoCloseable {
                 .filter(task -> task.isRunning() && !task.kind().keepsPostgresRunning())
                 .isPresent();
         boolean mayDrain = exiting
-                || memory.handover().progress().isPresent()
+                || memory.handover().stop().isPresent()
                 || memory.restart().underWay().isPresent();
         return nodeReader.read(timeout, settings, executor.claim(), exiting, forDecision && mayDrain && !stopping);
     }
@@ -313,32 +308,25 @@ public final class Agent implements AutoCloseable {
             budget.begin(settings, lease.left());
         }
         Duration timeout = budget.nextTimeout();
-        // A lease outlives a leader key that an operator has deleted, so a renewal alone should not let PostgreSQL
-        // write for longer. The guard gets the new deadline after the read, unless it cannot wait that long.
+
         boolean extend = renewed && leading && guard.isArmed();
         Optional<ClusterView> known = lease.keysOfRenewal()
                 .map(keys ->
                         clusterReader.parse(keys, lease.view().renewedNanos().orElseThrow()));
+        // The guard gets the new deadline after the read, unless it cannot wait that long.
         if (extend && known.isEmpty() && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
             guard.arm();
             return clusterReader.read(budget.nextTimeout());
         }
         ClusterView cluster = known.orElseGet(() -> clusterReader.read(timeout));
-        // If the read has failed, this is the last known leader. After a primary has taken its deleted key again, the
-        // agent goes by the lease, so the guard must not keep its earlier deadline.
-        if (extend && cluster.isLeader(local.name()) || !leading && isKeyOnLease(cluster) && guard.isArmed()) {
+        GuardDeadline deadline = GuardDeadline.after(cluster, local.name(), lease.view(), leading, extend);
+        if (deadline == GuardDeadline.EXTEND && (extend || guard.isArmed())) {
             guard.arm();
-        } else if (extend) {
+        } else if (deadline == GuardDeadline.LIMIT_THE_CYCLE) {
             budget.endBy(
                     guard.acknowledged().writeRight(lease.view().writeRight().times()));
         }
         return cluster;
-    }
-
-    private boolean isKeyOnLease(ClusterView cluster) {
-        return cluster.reachable()
-                && cluster.isLeader(local.name())
-                && cluster.leader().orElseThrow().leaseId().equals(lease.view().id());
     }
 
     /** Whether the leader key was attached to this node's current lease when the DCS last answered. */
@@ -424,60 +412,23 @@ public final class Agent implements AutoCloseable {
         LOG.atLevel(level).addMarker(HEARTBEAT).log("{}{}", settings.paused() ? "PAUSE: " : "", decision.because());
     }
 
-    private static boolean leads(Decision decision, boolean done) {
-        Action action = decision.action();
-        if (action instanceof Action.AcquireLeadership || action instanceof Action.TakeOverLeadership) {
-            return done;
-        }
-        boolean released = action instanceof Action.ReleaseLeadership || action instanceof Action.ReleaseAtPosition;
-        return !released && decision.memory().leader().lease().isPresent();
-    }
-
-    /** Returns the role that this leader announces in its member key beyond what PostgreSQL reports, if any. */
-    private Optional<Role> announcedRole(Decision decision, NodeView node) {
-        if (settings.standbyCluster().isPresent() && !node.mayBeWritable()) {
-            return Optional.of(Role.STANDBY_LEADER);
-        }
-        return Optional.of(Role.PRIMARY)
-                .filter(role -> node.postgres().isReplica()
-                        || decision.memory().promotion().announced()
-                        || node.runningTask()
-                                .map(task -> task.kind().makesWritable())
-                                .orElse(false));
-    }
-
     private void publish(ClusterView cluster, NodeView before, Decision decision, boolean done) {
         // Of all actions, only the start or cancellation of a task changes what the member key says about PostgreSQL.
         boolean changed = decision.action() instanceof Action.Task || decision.action() instanceof Action.CancelTask;
         NodeView node = changed ? readNode(budget.forPostgres()) : before;
-        boolean noSync = decision.memory().standby().isUnfit()
-                || decision.memory().slots().staysAsynchronous();
-        Tags tags = noSync ? node.tags().withNoSync() : node.tags();
-        // A service manager restarts an agent that refuses to run again and again, which keeps its member key alive.
-        // The tag keeps an election from waiting for this member to start.
-        boolean refusesToRun = exitCode().orElse(0) != 0;
+        Announcement announcement = Announcement.after(decision, done, node, settings);
+        Map<String, Object> fields = new TreeMap<>(announcement.fields());
+        evidence.lostFloors().ifPresent(floors -> fields.put(StatusView.FLOORS, floors.fields()));
         memberWriter.publish(
                 cluster,
-                node.with(refusesToRun ? tags.withNoFailover() : tags, node.postgres()),
-                leads(decision, done) ? announcedRole(decision, node) : Optional.empty(),
-                ownFields(decision.memory()),
+                node.with(announcement.tags(), node.postgres()),
+                announcement.role(),
+                fields,
                 decision.memory().restart().planned(),
                 settings.paused(),
                 lease.lease(),
                 settings.loopWait(),
                 budget.nextTimeout());
-    }
-
-    private Map<String, Object> ownFields(Memory memory) {
-        Map<String, Object> fields = new TreeMap<>();
-        evidence.lostFloors().ifPresent(floors -> fields.put(StatusView.FLOORS, floors.fields()));
-        if (!memory.slots().ready().isEmpty()) {
-            fields.put(MemberView.READY_SLOTS, memory.slots().ready());
-        }
-        if (memory.recovery().keepsCommits()) {
-            fields.put(MemberView.KEEPS_COMMITS, true);
-        }
-        return fields;
     }
 
     private Duration delayAfterSuccess(Decision decision) {

@@ -5,6 +5,7 @@ import static java.util.Objects.requireNonNull;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Settings;
 
@@ -62,6 +63,18 @@ public record Decision(
     public Optional<PoolerPlan> poolerPlan(ClusterView cluster, Settings settings) {
         return Optional.of(PoolerPlan.of(cluster, settings, memory.drain().held()))
                 .filter(plan -> !(action instanceof Action.Exit) || plan.drain().isEmpty());
+    }
+
+    /**
+     * Returns whether the next HA cycle reuses this one's read of a slow DCS. The members' answers to a query would be too
+     * old after another read.
+     *
+     * @param reused whether this cycle has reused a read itself
+     */
+    public boolean keepsRead(NodeView node, boolean reused, boolean dcsIsSlow) {
+        return reused
+                ? action instanceof Action.Wait && node.peers().pending()
+                : action instanceof Action.ProbeMembers && dcsIsSlow;
     }
 
     Decision by(String ruleName) {

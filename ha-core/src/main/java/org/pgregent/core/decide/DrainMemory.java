@@ -6,6 +6,7 @@ import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.stop.Phase;
 
 /**
  * The state of a drain. Every agent decides for itself how long it holds clients, so that a pause ends even if the
@@ -36,17 +37,12 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
     DrainMemory updated(Situation s) {
         boolean inProgress = s.node().shutdownRequested()
                 || s.memory().restart().underWay().isPresent()
-                || s.memory()
-                        .handover()
-                        .progress()
-                        .filter(p -> !p.phase().precedesDrain())
-                        .isPresent();
+                || s.plannedStop().filter(p -> !p.phase().isBefore(Phase.DRAIN)).isPresent();
         boolean cooperated = s.node()
                 .clients()
                 .sessions()
                 .map(sessions -> sessions.stream().anyMatch(Session::cooperates))
-                .orElse(sessionsCooperated
-                        && (inProgress || s.memory().handover().progress().isPresent()));
+                .orElse(sessionsCooperated && (inProgress || s.plannedStop().isPresent()));
         return new DrainMemory(
                 startedNanos.filter(at -> inProgress),
                 cooperated,

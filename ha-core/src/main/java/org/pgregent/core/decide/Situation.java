@@ -30,6 +30,9 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.model.WriteRight;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 
 /** The inputs of one HA cycle's decision, with the predicates and helper methods that the HA rules use. */
 public record Situation(ClusterView cluster, NodeView node, Settings settings, Now now, Memory memory) {
@@ -280,7 +283,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
      */
     public Optional<Decision> prepareStartAsPrimary(Memory next) {
         if (!guardCovers()) {
-            return thenSoon("not starting as primary until the guard has confirmed the lease deadline", next, Duration.ofMillis(50));
+            return thenSoon(
+                    "not starting as primary until the guard has confirmed the lease deadline",
+                    next,
+                    Duration.ofMillis(50));
         }
         return isPublishedAsPrimary()
                 ? Optional.empty()
@@ -429,8 +435,24 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                         .isPresent();
     }
 
-    public boolean isHandingOver(HandoverMemory.Phase phase) {
-        return memory.handover().progress().map(h -> h.phase() == phase).orElse(false);
+    /** Returns the purpose of a stop for the /failover key. */
+    public Purpose requestedPurpose() {
+        return dueRequest().filter(request -> !request.value().isSwitchover()).isPresent()
+                ? Purpose.FAILOVER
+                : Purpose.SWITCHOVER;
+    }
+
+    public Optional<PlannedStop> plannedStop() {
+        return memory.handover().stop();
+    }
+
+    public boolean isInPhase(Phase phase) {
+        return plannedStop().filter(stop -> stop.phase() == phase).isPresent();
+    }
+
+    /** Returns the state without the planned stop, so that the rules for a leader whose PostgreSQL is down take over. */
+    public Memory abandoningStop() {
+        return memory.with(memory.handover().cancelled());
     }
 
     /** Whether the guard is needed despite maintenance mode, which is only while this node is becoming primary. */
@@ -442,7 +464,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 || node.runningTask().map(t -> t.kind().makesWritable()).orElse(false);
         // The guard stays active during a promotion even if the DCS is unreachable, because then only the guard could
         // stop the new primary.
-        return becoming || iLead() && (leadsByRequest() || isHandingOver(HandoverMemory.Phase.TAKE_BACK));
+        return becoming || iLead() && (leadsByRequest() || isInPhase(Phase.TAKE_BACK));
     }
 
     /** Returns the state in which this node stays out of leader elections for one ttl, so that another node can win. */
@@ -549,7 +571,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     /** The waiting half of {@link #attempt}, for a rule that has further steps before it starts the task. */
     public Optional<Decision> awaitRetry(TaskKind kind) {
         return backingOff(kind)
-                ? waitBecause("waiting before the next attempt: " + kind.description() + lastFailure(kind), Duration.ofSeconds(1))
+                ? waitBecause(
+                        "waiting before the next attempt: " + kind.description() + lastFailure(kind),
+                        Duration.ofSeconds(1))
                 : Optional.empty();
     }
 

@@ -150,7 +150,9 @@ final class Bootstrap {
                     + "; this node cannot create a cluster, because its configuration has no bootstrap section");
         }
         if (s.inStandbyCluster() && s.backingOff(TaskKind.CLONE)) {
-            return s.awaitRetry(TaskKind.CLONE); } if (s.node().tags().noFailover()) {
+            return s.awaitRetry(TaskKind.CLONE);
+        }
+        if (s.node().tags().noFailover()) {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
         }
         if (s.cluster().status().isPresent() || s.cluster().history().isPresent()) {
@@ -203,8 +205,6 @@ final class Bootstrap {
                 : Optional.empty();
     }
 
-    
-
     /** Clones the source of a standby cluster. Without one, only the methods marked no_leader can succeed. */
     private static Optional<Decision> cloneSource(Situation s, String why) {
         String from = s.source().map(source -> "from " + source.name()).orElse("(without leader)");
@@ -221,7 +221,7 @@ final class Bootstrap {
             return s.waitBecause(
                     "waiting for leader %s to write the config key before cloning".formatted(leader), SOON);
         }
-        
+
         Optional<Upstream> replica = chooseCloneSource(s).flatMap(MemberView::asUpstream);
         if (replica.isPresent()) {
             return cloneFrom(s, replica.get(), "from replica '%s'");

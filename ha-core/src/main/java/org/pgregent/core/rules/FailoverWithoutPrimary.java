@@ -20,6 +20,9 @@ import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
 import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Race;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 
 /** Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging, and one that accepts the loss of commits. Neither waits until the candidate has all WAL. */
 final class FailoverWithoutPrimary {
@@ -30,7 +33,7 @@ final class FailoverWithoutPrimary {
         Optional<Long> requested = s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos);
         Optional<Long> broken = s.memory().leader().brokenSince().or(() -> requested.filter(any -> isForced(s)));
         if (broken.isEmpty()
-                || !Handover.isFailover(s)
+                || s.requestedPurpose() != Purpose.FAILOVER
                 || isStoppedForThisRequest(s)
                 || s.node()
                         .runningTask()
@@ -57,7 +60,7 @@ final class FailoverWithoutPrimary {
                 .orElseThrow();
         if (s.node().peers().since(since, s.now(), s.settings().ttl()).isEmpty()
                 || !Successor.haveAnswered(s, Race.others(s))) {
-            return Handover.queryMembers(s, request, Race.others(s), s.memory());
+            return Handover.queryMembers(s, request, Race.others(s));
         }
         PeerAnswer answer = Successor.answer(s, candidates.get(0));
         // A node that has kept its commits starts PostgreSQL only for this request.
@@ -70,7 +73,7 @@ final class FailoverWithoutPrimary {
                         .isPresent()) {
             return s.node().peers().areFresh(since, s.now())
                     ? Optional.empty()
-                    : Handover.queryMembers(s, request, Race.others(s), s.memory());
+                    : Handover.queryMembers(s, request, Race.others(s));
         }
         Optional<String> objection = Eligibility.checkPromotable(Candidate.of(answer))
                 .map(Objection::memberPhrase)
@@ -120,11 +123,9 @@ final class FailoverWithoutPrimary {
 
     /** Returns whether {@link Handover} has begun to stop PostgreSQL for this request, and so will also answer it. */
     private static boolean isStoppedForThisRequest(Situation s) {
-        return s.memory()
-                .handover()
-                .progress()
-                .filter(progress -> !progress.phase().precedesDrain())
-                .map(HandoverMemory.Progress::version)
+        return s.plannedStop()
+                .filter(progress -> !progress.phase().isBefore(Phase.DRAIN))
+                .map(PlannedStop::request)
                 .equals(s.request().map(Versioned::version));
     }
 }

@@ -12,7 +12,6 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.PostgresView.HistoryLine;
-import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
@@ -79,14 +78,12 @@ final class Following {
         boolean wouldResume =
                 isPausedByOperator(s) && s.postgres().serverVersion().orElse(0) < 130_000;
         // Writing a standby's configuration would remove the synchronous_standby_names of a pending promotion.
-        if (!known
-                || alreadyFollowing
-                || wouldResume
-                || s.node().promotionRequested()
-                ) {
+        if (!known || alreadyFollowing || wouldResume || s.node().promotionRequested()) {
             return Optional.empty();
         }
-        return s.attemptOrSkip(new Action.Follow(wanted), (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
+        return s.attemptOrSkip(
+                new Action.Follow(wanted),
+                (s.iLead() ? "promoted self to a standby leader because i had the session lock; " : "")
                         + "changing primary_conninfo: following "
                         + wanted.map(u -> u.name().value()).orElse("no node") + describeLostElection(s));
     }
@@ -266,7 +263,9 @@ final class Following {
     private static Optional<Decision> restartOnce(Situation s, RecoveryMemory.DivergenceResult verdict) {
         boolean tooEarly =
                 s.now().since(verdict.sinceNanos()).compareTo(s.settings().ttl()) < 0;
-        return tooEarly || verdict.restarted() ? Optional.empty() : s.attemptOrSkip(
+        return tooEarly || verdict.restarted()
+                ? Optional.empty()
+                : s.attemptOrSkip(
                         new Action.RestartReplica(s.wantedUpstream(), Optional.empty()),
                         "this standby is not streaming although its WAL has not diverged: restarting PostgreSQL once",
                         s.memory().with(s.memory().recovery().restarted()));

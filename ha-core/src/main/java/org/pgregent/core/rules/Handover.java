@@ -10,10 +10,8 @@ import java.util.stream.Collectors;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
-import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -25,23 +23,20 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.stop.Interruption;
+import org.pgregent.core.stop.Interruption.Response;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 
 /**
- * The leader's part of a switchover or manual failover: a checkpoint, a drain, a fast shutdown, and the release of the leader
- * key once another member has received the shutdown checkpoint. Until the release, it can be rolled back.
+ * The leader's part of a switchover or manual failover: it checks the request and the candidates, and then orders a
+ * {@link PlannedStop}. Until the leader key is released, that can be rolled back.
  */
 final class Handover {
 
-    private static final Duration SOON = Duration.ofMillis(50);
-
     /** How long the old leader waits for a new leader, so that PostgreSQL can start with the new upstream. */
     private static final Duration NEW_LEADER_TIMEOUT = Duration.ofSeconds(2);
-
-    /** The number of attempts to restart the old primary after a failed switchover before another node may lead. */
-    private static final int STARTS_MAX = 3;
-
-    /** The maximum number of one-minute stop attempts while a switchover waits for the shutdown checkpoint. */
-    private static final int STOPS_MAX = 10;
 
     /** One WAL segment, which a standby replays in well under a second. */
     private static final long REPLAY_BACKLOG_MAX = 16 << 20;
@@ -70,7 +65,7 @@ final class Handover {
         if (FailoverWithoutPrimary.isForced(s)) {
             return Optional.empty();
         }
-        if (s.isHandingOver(Phase.CONNECT)
+        if (s.isInPhase(Phase.CONNECT)
                 && s.memory().failure(TaskKind.PROBE_UPSTREAM).isPresent()) {
             return deleteRequest(
                     s,
@@ -79,15 +74,14 @@ final class Handover {
                             "no standby could follow the candidate; check its postgresql.connect_address and pg_hba.conf"
                                     + s.lastFailure(TaskKind.PROBE_UPSTREAM)));
         }
-        // Cancel the switchover if its CHECKPOINT failed: the shutdown checkpoint would fail too, risking WAL loss.
-        if (request.isSwitchover()
-                && s.isHandingOver(Phase.CHECKPOINT)
+        if (s.requestedPurpose().checkpoint() == Purpose.Checkpoint.REQUIRED
+                && s.isInPhase(Phase.CHECKPOINT)
                 && s.memory().failure(TaskKind.CHECKPOINT).isPresent()) {
             return deleteRequest(
                     s, request.description() + ": the checkpoint failed" + s.lastFailure(TaskKind.CHECKPOINT));
         }
         if (!hasRecentResponses(s) || !Successor.haveAnswered(s, candidates)) {
-            return queryMembers(s, request, candidates, s.memory());
+            return queryMembers(s, request, candidates);
         }
         int quorum =
                 request.candidate().isEmpty() ? s.sync().map(SyncView::quorum).orElse(0) : 0;
@@ -117,8 +111,8 @@ final class Handover {
             return deleteRequest(s, notPossible(request, why));
         }
         return Successor.wereJustQueried(s)
-                ? s.thenSoon(request.description() + ": waiting, because " + why, s.memory(), SOON)
-                : queryMembers(s, request, candidates, s.memory());
+                ? s.thenSoon(request.description() + ": waiting, because " + why, s.memory(), StopSteps.SOON)
+                : queryMembers(s, request, candidates);
     }
 
     /** The election compares only the received WAL, of which all standbys have the same after a clean shutdown. */
@@ -150,7 +144,7 @@ final class Handover {
                 .toList();
         if (request.candidate().isPresent()
                 || ready.size() == eligible.size()
-                || s.memory().handover().progress().isPresent()) {
+                || s.plannedStop().isPresent()) {
             return Optional.empty();
         }
         return ready.stream()
@@ -167,21 +161,12 @@ final class Handover {
     private static boolean isInGracePeriod(Situation s) {
         Optional<Long> checkpointed = s.node()
                 .task()
-                .filter(task -> s.isHandingOver(Phase.CHECKPOINT) && task.kind() == TaskKind.CHECKPOINT)
+                .filter(task -> s.isInPhase(Phase.CHECKPOINT) && task.kind() == TaskKind.CHECKPOINT)
                 .flatMap(TaskView::endedNanos);
         return checkpointed
                 .or(() -> s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos))
                 .filter(since -> s.now().since(since).compareTo(Successor.RECONNECT_TIME) < 0)
                 .isPresent();
-    }
-
-    static boolean isFailover(Situation s) {
-        return s.dueRequest().filter(request -> !request.value().isSwitchover()).isPresent();
-    }
-
-    /** Abandons a handover or its rollback, so that the rules for a leader whose PostgreSQL is down take over. */
-    static Memory abandon(Situation s) {
-        return s.memory().with(s.memory().handover().cancelled());
     }
 
     private static Optional<Decision> scheduled(Situation s, FailoverRequest request, String version) {
@@ -240,56 +225,44 @@ final class Handover {
         return s.then(
                 new Action.ClearFailover(s.request().orElseThrow().version()),
                 why,
-                s.isHandingOver(Phase.TAKE_BACK) ? s.memory() : abandon(s));
+                s.isInPhase(Phase.TAKE_BACK) ? s.memory() : s.abandoningStop());
     }
 
-    static Optional<Decision> queryMembers(Situation s, FailoverRequest request, List<NodeName> members, Memory next) {
-        if (s.node().peers().pending()) {
-            return s.thenSoon(
-                    request.description() + ": waiting for the other members' answers to the status query", next, SOON);
-        }
-        return s.then(
-                new Action.ProbeMembers(members),
-                request.description() + ": querying the WAL positions of " + members,
-                next);
+    static Optional<Decision> queryMembers(Situation s, FailoverRequest request, List<NodeName> members) {
+        return s.node().peers().pending()
+                ? s.waitBecause(
+                        request.description() + ": waiting for the other members' answers to the status query",
+                        StopSteps.SOON)
+                : s.then(
+                        new Action.ProbeMembers(members),
+                        request.description() + ": querying the WAL positions of " + members);
     }
 
-    /** Starts the next switchover step: test the connection to the candidate, run CHECKPOINT, drain, stop PostgreSQL. */
     private static Optional<Decision> runNextStep(Situation s, FailoverRequest request, NodeName candidate) {
+        Purpose purpose = s.requestedPurpose();
+        String operation = request.description();
         Optional<Upstream> address = s.cluster().member(candidate).flatMap(MemberView::asUpstream);
-        if (request.isSwitchover()
+        if (purpose == Purpose.SWITCHOVER
                 && address.isPresent()
-                && s.memory().handover().progress().isEmpty()) {
+                && s.plannedStop().isEmpty()) {
             return s.start(
                     new Action.ProbeUpstream(address.get()),
-                    "%s: checking that standbys can connect to %s".formatted(request.description(), candidate),
-                    enterPhase(s, Phase.CONNECT).withoutFailure(TaskKind.PROBE_UPSTREAM));
+                    "%s: checking that standbys can connect to %s".formatted(operation, candidate),
+                    StopSteps.entering(s, purpose, Phase.CONNECT).withoutFailure(TaskKind.PROBE_UPSTREAM));
         }
-        if (!s.isHandingOver(Phase.CHECKPOINT) && !s.isHandingOver(Phase.DRAIN)) {
-            return s.start(
-                    new Action.Checkpoint(),
-                    request.description() + ": running a checkpoint before stopping PostgreSQL",
-                    enterPhase(s, Phase.CHECKPOINT).withoutFailure(TaskKind.CHECKPOINT));
-        }
-        Optional<Decision> draining = request.isSwitchover() && request.drain()
-                ? Drain.awaitClients(
-                        s,
-                        "switchover",
-                        enterPhase(s, Phase.DRAIN),
-                        why -> deleteRequest(s, "switchover: " + why + Drain.REMEDY))
-                : Optional.empty();
-        return draining.or(() -> s.start(
-                new Action.StopPostgres(false),
-                request.description() + ": demoting myself",
-                // Reset the failure counts, so that a failed switchover has all attempts to restart the primary.
-                enterPhase(s, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY)));
-    }
-
-    private static Memory enterPhase(Situation s, Phase phase) {
-        return s.memory()
-                .with(s.memory()
-                        .handover()
-                        .at(Successor.phase(s, phase, s.request().map(Versioned::version))));
+        // Reset the failure counts, so that a rollback has all attempts to start the primary.
+        Memory stopping =
+                StopSteps.entering(s, purpose, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY);
+        return StopSteps.advance(
+                s,
+                new StopSteps.Order(
+                        purpose,
+                        operation,
+                        request.drain(),
+                        s.memory(),
+                        why -> deleteRequest(s, operation + ": " + why),
+                        () -> s.start(new Action.StopPostgres(false), operation + ": demoting myself", stopping)),
+                s.plannedStop().map(PlannedStop::phase));
     }
 
     /**
@@ -297,67 +270,60 @@ final class Handover {
      * so the key can be released even while the postmaster is still sending and archiving WAL.
      */
     static Optional<Decision> afterShutdown(Situation s) {
-        Optional<HandoverMemory.Progress> handover =
-                s.memory().handover().progress().filter(h -> h.phase() == Phase.STOP || h.phase() == Phase.CONFIRM);
-        if (handover.isEmpty() || !s.iLead() || s.node().shutdownRequested()) {
+        if (!s.isInPhase(Phase.STOP) && !s.isInPhase(Phase.CONFIRM) || !s.iLead()) {
             return Optional.empty();
         }
+        PlannedStop stop = s.plannedStop().orElseThrow();
         boolean stopping = s.node().isRunning(TaskKind.STOP);
         if (!stopping && !s.postgres().isStopped()) {
-            return notStopping(s);
+            return notStopping(s, stop);
         }
-        Optional<Control> control = Successor.cleanShutdown(s, handover);
-        if (control.isEmpty()
-                && !stopping
-                && isFailover(s)
-                && !s.paused()
-                && s.dueRequest().orElseThrow().version().equals(handover.get().version())) {
-            return s.then(new Action.Wait(), "manual failover: PostgreSQL did not shut down cleanly", abandon(s));
-        }
-        if (control.isEmpty()) {
-            // The candidate of a failover need not be a synchronous standby, so it may lack acknowledged commits.
+        Optional<Control> control = Successor.cleanShutdown(s);
+        Optional<String> rollback = rollsBack(s, stop, Interruption.WITHDRAWN)
+                ? Optional.of("the request was withdrawn")
+                : Optional.of("the cluster has been paused, and a switchover then requires a named candidate")
+                        .filter(why -> rollsBack(s, stop, Interruption.PAUSE));
+        if (control.isEmpty() || rollback.isPresent()) {
             return stopping
                     ? Optional.empty()
-                    : Successor.afterStopTimeout(s)
-                            .filter(release -> !isFailover(s))
-                            .or(() -> beginRollback(s, "PostgreSQL did not shut down cleanly"));
+                    : control.isEmpty() ? afterCrash(s, stop) : StopSteps.rollBack(s, rollback.get());
         }
-        Optional<FailoverRequest> request = s.dueRequest()
-                .filter(r -> r.version().equals(handover.get().version()))
-                .map(Versioned::value);
-        if (request.isEmpty()) {
-            return stopping ? Optional.empty() : beginRollback(s, "the request was withdrawn");
-        }
-        if (s.paused() && request.get().candidate().isEmpty()) {
-            return stopping
-                    ? Optional.empty()
-                    : beginRollback(s, "the cluster has been paused, and a switchover then requires a named candidate");
-        }
-        return confirm(s, handover.get(), request.get(), control.get());
+        FailoverRequest request = s.dueRequest().orElseThrow().value();
+        return StopSteps.confirm(
+                s,
+                stop.purpose(),
+                request.description(),
+                Successor.candidates(s, request),
+                control.get(),
+                s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos),
+                waited -> waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0
+                        ? StopSteps.rollBack(
+                                s,
+                                "no member confirmed within %d s that it has received the shutdown checkpoint at %s"
+                                        .formatted(
+                                                Successor.CONFIRM_TIMEOUT.toSeconds(),
+                                                control.get().checkpoint()))
+                        : Optional.empty());
     }
 
-    private static Optional<Decision> confirm(
-            Situation s, HandoverMemory.Progress handover, FailoverRequest request, Control control) {
-        List<NodeName> candidates = Successor.candidates(s, request);
-        Optional<NodeName> successor =
-                hasRecentResponses(s) ? Successor.firstWithAllWal(s, candidates, control) : Optional.empty();
-        if (successor.isPresent()) {
-            return s.releaseKeyAfter(
-                    control,
-                    "%s: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(request.description(), successor.get(), control.checkpoint()),
-                    s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
+    private static boolean rollsBack(Situation s, PlannedStop stop, Interruption interruption) {
+        return HandoverMemory.interrupts(s, stop, interruption) && stop.responseTo(interruption) == Response.ROLL_BACK;
+    }
+
+    /** In maintenance mode, no other rule would take over from an abandoned stop, so it is rolled back. */
+    private static boolean isAbandonedAfterCrash(Situation s, PlannedStop stop) {
+        return stop.responseTo(Interruption.CRASH) == Response.ABANDON && !s.paused();
+    }
+
+    private static Optional<Decision> afterCrash(Situation s, PlannedStop stop) {
+        String why = "PostgreSQL did not shut down cleanly";
+        if (isAbandonedAfterCrash(s, stop) && !rollsBack(s, stop, Interruption.WITHDRAWN)) {
+            return s.then(new Action.Wait(), "manual failover: " + why, s.abandoningStop());
         }
-        if (handover.phase() == Phase.CONFIRM
-                && s.now().since(handover.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT) > 0) {
-            return beginRollback(
-                    s,
-                    "no member confirmed within %d s that it has received the shutdown checkpoint at %s"
-                            .formatted(Successor.CONFIRM_TIMEOUT.toSeconds(), control.checkpoint()));
-        }
-        Memory next = handover.phase() == Phase.STOP ? enterPhase(s, Phase.CONFIRM) : s.memory();
-        return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s) ? s.thenSoon(
-                        request.description() + ": waiting until a member has received the shutdown checkpoint", next, SOON) : s.then(new Action.ProbeMembers(candidates), request.description() + ": waiting until a member has received the shutdown checkpoint", next);
+        // The candidate of a failover need not be a synchronous standby, so it may lack acknowledged commits.
+        return Successor.afterStopTimeout(s)
+                .filter(release -> stop.purpose() == Purpose.SWITCHOVER)
+                .or(() -> StopSteps.rollBack(s, why));
     }
 
     private static boolean hasRecentResponses(Situation s) {
@@ -368,87 +334,32 @@ final class Handover {
                 .orElse(false);
     }
 
-    private static Optional<Decision> notStopping(Situation s) {
+    private static Optional<Decision> notStopping(Situation s, PlannedStop stop) {
         String why = "PostgreSQL did not stop" + s.lastFailure(TaskKind.STOP);
         if (s.postgres().isPrimary()) {
             return s.request().isPresent()
                     ? deleteRequest(s, s.request().get().value().description() + ": " + why)
                     : s.thenSoon(
-                            "canceling the handover: " + why + ", and the request was withdrawn", abandon(s), SOON);
+                            "canceling the handover: " + why + ", and the request was withdrawn",
+                            s.abandoningStop(),
+                            StopSteps.SOON);
         }
+        int failed = s.failures(TaskKind.STOP);
         boolean checkpointing = s.postgres()
-                        .control()
-                        .filter(c -> c.state().equals("shutting down"))
-                        .isPresent()
-                && s.memory()
-                        .failure(TaskKind.STOP)
-                        .filter(failure -> failure.times() < STOPS_MAX)
-                        .isPresent();
-        if (checkpointing && !isFailover(s)) {
+                .control()
+                .filter(c -> c.state().equals("shutting down"))
+                .isPresent();
+        if (checkpointing && failed > 0 && failed < stop.purpose().stopAttempts()) {
             return s.start(
                     new Action.StopPostgres(false), "switchover: waiting for the shutdown checkpoint to complete");
         }
-        // PostgreSQL cannot cancel a shutdown, so force it to finish. A switchover then restarts the primary; a
-        // failover continues.
+        // PostgreSQL cannot cancel a shutdown, so force it to finish. That is a crash.
         return s.start(
                 new Action.StopPostgres(true),
                 "handover: " + why + ": forcing an immediate shutdown",
-                isFailover(s) && !s.paused() ? abandon(s) : enterPhase(s, Phase.TAKE_BACK));
-    }
-
-    private static Optional<Decision> beginRollback(Situation s, String why) {
-        Memory next = enterPhase(s, Phase.TAKE_BACK);
-        String because = "rolling back the handover: " + why;
-        return s.postgres().isStopped()
-                ? continueRollback(s, next, because)
-                : s.start(new Action.StopPostgres(true), because, next);
-    }
-
-    /** Restarts the primary after a failed handover. This is safe because the leader key was never released. */
-    static Optional<Decision> continueRollback(Situation s) {
-        if (!s.isHandingOver(Phase.TAKE_BACK)
-                || !s.iLead()
-                || s.busy()
-                || !s.postgres().isStopped()) {
-            return Optional.empty();
-        }
-        return continueRollback(s, s.memory(), "rolling back the handover");
-    }
-
-    private static Optional<Decision> continueRollback(Situation s, Memory next, String why) {
-        String version = next.handover().progress().orElseThrow().version();
-        boolean stillRequested =
-                s.request().map(r -> r.version().equals(version)).orElse(false);
-        if (stillRequested) {
-            return s.then(new Action.ClearFailover(version), why, next);
-        }
-        if (s.inStandbyCluster()) {
-            return s.then(
-                    new Action.Wait(),
-                    why + ": the cluster has become a standby cluster",
-                    next.with(next.handover().cancelled()));
-        }
-        int failed = s.memory()
-                .failure(TaskKind.START_PRIMARY)
-                .map(TaskMemory.Failure::times)
-                .orElse(0);
-        if (failed < STARTS_MAX && s.backingOff(TaskKind.START_PRIMARY)) {
-            return s.thenSoon(
-                    why + ": waiting before the next attempt to start PostgreSQL"
-                            + s.lastFailure(TaskKind.START_PRIMARY),
-                    next,
-                    SOON);
-        }
-        if (failed >= STARTS_MAX) {
-            return s.then(
-                    new Action.Wait(),
-                    why + ": PostgreSQL does not start" + s.lastFailure(TaskKind.START_PRIMARY),
-                    next.with(next.handover().cancelled()));
-        }
-        Optional<Decision> announcing = s.prepareStartAsPrimary(next);
-        // Entering the phase again gives each attempt the full time to start.
-        return announcing.or(() -> s.start(
-                new Action.StartPrimary(), why + ": starting as primary again", enterPhase(s, Phase.TAKE_BACK)));
+                isAbandonedAfterCrash(s, stop)
+                        ? s.abandoningStop()
+                        : StopSteps.entering(s, stop.purpose(), Phase.TAKE_BACK));
     }
 
     static Optional<Decision> awaitNewLeader(Situation s) {

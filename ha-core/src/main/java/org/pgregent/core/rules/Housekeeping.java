@@ -28,7 +28,6 @@ final class Housekeeping {
         boolean beingPromoted = s.node().promotionRequested() && s.postgres().standbySignal();
         return applied
                         || beingPromoted
-                        
                         || s.postgres().role().isEmpty() && !s.postgres().rejectsAgent()
                         || s.cluster().config().isEmpty()
                 ? Optional.empty()

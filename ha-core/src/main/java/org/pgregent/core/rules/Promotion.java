@@ -206,7 +206,8 @@ final class Promotion {
                 .flatMap(TaskView::endedNanos)
                 .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
                 .isPresent();
-        if (!checkpointed && !justTried && !s.busy() ) { return s.attemptOrSkip(
+        if (!checkpointed && !justTried && !s.busy()) {
+            return s.attemptOrSkip(
                     new Action.Checkpoint(),
                     "running a checkpoint after the promotion, so that pg_rewind on other nodes sees the new timeline");
         }

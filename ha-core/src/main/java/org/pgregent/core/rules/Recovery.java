@@ -184,7 +184,9 @@ final class Recovery {
         if (recovery.isPresent()) {
             return recovery;
         }
-        return s.attempt(new Action.StartReplica(s.wantedUpstream(), lastTimeline(s)), s.iLead() ? "starting as a standby leader because i had the session lock" : "starting as a secondary");
+        return s.attempt(
+                new Action.StartReplica(s.wantedUpstream(), lastTimeline(s)),
+                s.iLead() ? "starting as a standby leader because i had the session lock" : "starting as a secondary");
     }
 
     /**
@@ -221,7 +223,9 @@ final class Recovery {
             return Optional.empty();
         }
         if (found.isEmpty()) {
-            return s.attempt(new Action.CheckCommits(leader, kept), "looking for commits that %s lacks, before any WAL is discarded".formatted(leader.name()));
+            return s.attempt(
+                    new Action.CheckCommits(leader, kept),
+                    "looking for commits that %s lacks, before any WAL is discarded".formatted(leader.name()));
         }
         if (s.isForcedCandidate() && !s.backingOff(TaskKind.START_REPLICA)) {
             return s.start(
@@ -281,7 +285,8 @@ final class Recovery {
             return s.waitBecause(
                     "Waiting for checkpoint on %s before rewind".formatted(leader.name()), Duration.ofSeconds(1));
         }
-        return s.attempt(new Action.Rewind(leader), "running pg_rewind from " + leader.name()); }
+        return s.attempt(new Action.Rewind(leader), "running pg_rewind from " + leader.name());
+    }
 
     /**
      * Handles a timeline number that two nodes used, because this node failed before the DCS recorded its promotion.
@@ -289,9 +294,10 @@ final class Recovery {
      */
     private static Optional<Decision> handleDuplicateTimeline(Situation s, Control control) {
         Optional<Upstream> leader = s.rewindSource();
-        
+
         return s.settings().removeDataOnDivergence() && !s.paused() && leader.isPresent()
-                ? s.attempt(new Action.RemoveData(leader.get()),
+                ? s.attempt(
+                        new Action.RemoveData(leader.get()),
                         "reinitializing due to diverged timelines: " + describeDuplicateTimeline(control))
                 : s.waitBecause(describeDuplicateTimeline(control)
                         + ", which pg_rewind cannot repair. The data directory is kept: run 'regentctl reinit', or allow"
@@ -331,7 +337,9 @@ final class Recovery {
         if (!crashed || checked) {
             return Optional.empty();
         }
-        return s.attempt(new Action.RecoverCrash(), "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby");
+        return s.attempt(
+                new Action.RecoverCrash(),
+                "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby");
     }
 
     static Optional<Decision> startForElection(Situation s) {

@@ -8,7 +8,6 @@ import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.PostgresView.Control;
@@ -16,6 +15,7 @@ import org.pgregent.core.model.PostgresView.Process;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Verdict;
+import org.pgregent.core.stop.Phase;
 
 /** The rule for a leader whose PostgreSQL is down, starting or unresponsive: restart it or release the leader key. */
 final class RestartAsLeader {
@@ -114,9 +114,7 @@ final class RestartAsLeader {
      * handover has its own time, even if primary_start_timeout is zero, because only this node is known to have all WAL.
      */
     static Duration timeLeftToStart(Situation s) {
-        return s.memory()
-                .handover()
-                .progress()
+        return s.plannedStop()
                 .filter(progress -> progress.phase() == Phase.TAKE_BACK)
                 .map(rollback -> s.settings().startTimeout().minus(s.now().since(rollback.sinceNanos())))
                 .orElseGet(() -> s.settings().primaryStartTimeout().minus(unresponsiveFor(s)));
@@ -145,7 +143,7 @@ final class RestartAsLeader {
                                 new Action.StopPostgres(true),
                                 "PostgreSQL has not responded or sent WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
                                         .formatted(unresponsiveFor(s).toSeconds()),
-                                Handover.abandon(s)))
+                                s.abandoningStop()))
                 : Optional.empty();
     }
 
@@ -218,7 +216,7 @@ final class RestartAsLeader {
                         () -> s.start(
                                 new Action.StopPostgres(true),
                                 "stopped PostgreSQL because of startup timeout",
-                                Handover.abandon(s)))
+                                s.abandoningStop()))
                 .or(() -> s.waitBecause(
                         "primary start has timed out, but continuing to wait because failover is not possible",
                         RunningTask.SOON));
@@ -280,7 +278,7 @@ final class RestartAsLeader {
                                 new Action.StopPostgres(true),
                                 "PostgreSQL has been unable to write WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
                                         .formatted(stuck.toSeconds()),
-                                Handover.abandon(s).with(s.memory().leader().lettingLeaseExpire()))));
+                                s.abandoningStop().with(s.memory().leader().lettingLeaseExpire()))));
     }
 
     private static Optional<Decision> startAgain(Situation s) {
@@ -306,12 +304,19 @@ final class RestartAsLeader {
         if (refusal.isPresent()) {
             return refusal;
         }
-        if (!asPrimary) { return s.attempt(
+        if (!asPrimary) {
+            return s.attempt(
                     new Action.StartReplica(Optional.empty(), Recovery.ownTimeline(s, control)),
-                    "starting as readonly because i had the session lock"); }
+                    "starting as readonly because i had the session lock");
+        }
         if (s.backingOff(TaskKind.START_PRIMARY)) {
             return s.awaitRetry(TaskKind.START_PRIMARY);
         }
-        return s.prepareStartAsPrimary(s.memory()).or(() -> s.attempt(new Action.StartPrimary(), control.crashedAsPrimary() ? "starting primary after failure" : "starting as primary with the lock"));
+        return s.prepareStartAsPrimary(s.memory())
+                .or(() -> s.attempt(
+                        new Action.StartPrimary(),
+                        control.crashedAsPrimary()
+                                ? "starting primary after failure"
+                                : "starting as primary with the lock"));
     }
 }

@@ -17,6 +17,8 @@ import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.Purpose;
 
 /** The rules for immediate and scheduled restarts. A leader keeps the leader key while PostgreSQL restarts. */
 final class Restarts {
@@ -88,7 +90,7 @@ final class Restarts {
         if (s.node().shutdownRequested()) {
             return Optional.of("this agent is shutting down");
         }
-        if (s.memory().handover().progress().isPresent()) {
+        if (s.plannedStop().isPresent()) {
             return Optional.of("switchover already in progress");
         }
         if (!s.hasData() || s.systemIdMismatch()) {
@@ -135,7 +137,7 @@ final class Restarts {
             return Optional.empty();
         }
         if (s.memory().restart().underWay().isPresent()) {
-            return stop(s, s.memory().restart().underWay().get());
+            return advance(s, s.memory().restart().underWay().get(), true);
         }
         for (Submitted submitted : s.node().requests()) {
             if (submitted.request() instanceof NodeRequest.Restart restart) {
@@ -156,12 +158,7 @@ final class Restarts {
         if ((beingPromoted || isNeededInElection(s)) && !s.paused()) {
             return Optional.empty();
         }
-        return s.postgres().isPrimary()
-                ? s.start(
-                        new Action.Checkpoint(),
-                        "restart: running a checkpoint before stopping PostgreSQL",
-                        s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty())))
-                : stop(s, restart);
+        return advance(s, restart, !s.postgres().isPrimary());
     }
 
     /** Returns whether to delay this standby's restart, so that a node with less WAL cannot win the election. */
@@ -175,16 +172,21 @@ final class Restarts {
                         .isPresent();
     }
 
-    private static Optional<Decision> stop(Situation s, Restarting restart) {
+    private static Optional<Decision> advance(Situation s, Restarting restart, boolean checkpointed) {
         Memory waiting = s.memory().with(new RestartMemory(Optional.of(restart), Optional.empty()));
-        Optional<Decision> needed = SyncStandby.awaitRelease(s, waiting)
-                .or(() -> restart.request().drain()
-                        ? Drain.awaitClients(
-                                s, "restart", waiting, why -> reportResult(s, restart, false, why + Drain.REMEDY))
-                        : Optional.empty());
-        if (needed.isPresent()) {
-            return needed;
-        }
+        StopSteps.Order order = new StopSteps.Order(
+                Purpose.RESTART,
+                "restart",
+                restart.request().drain(),
+                waiting,
+                why -> reportResult(s, restart, false, why),
+                () -> stop(s, restart));
+        return SyncStandby.awaitRelease(s, waiting)
+                .or(() -> StopSteps.advance(
+                        s, order, Optional.of(Phase.CHECKPOINT).filter(phase -> checkpointed)));
+    }
+
+    private static Optional<Decision> stop(Situation s, Restarting restart) {
         // Forget earlier start failures, so that they are not mistaken for the result of this restart.
         Memory next = s.memory()
                 .withoutFailure(TaskKind.START_PRIMARY, TaskKind.START_REPLICA)

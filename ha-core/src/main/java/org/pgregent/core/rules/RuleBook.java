@@ -147,7 +147,7 @@ public final class RuleBook {
             ruleGroup(
                     "PostgreSQL is down, starting, or needs a restart",
                     always -> true,
-                    rule("a switchover or manual failover failed: start as primary again", Handover::continueRollback),
+                    rule("a switchover or manual failover failed: start as primary again", StopSteps::takeBack),
                     rule(
                             "after a switchover or manual failover, wait briefly for the new leader",
                             Handover::awaitNewLeader),

@@ -4,10 +4,11 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.Purpose;
 
 /** The rule that waits for or cancels a background task, such as a base backup. Waiting blocks all later rules. */
 final class RunningTask {
@@ -22,7 +23,9 @@ final class RunningTask {
         }
         TaskView task = s.node().runningTask().orElseThrow();
         return cancellation(s, task)
-                .or(() -> isOverdue(s, task) ? Optional.empty() : s.waitBecause(task.kind().description() + " in progress", SOON));
+                .or(() -> isOverdue(s, task)
+                        ? Optional.empty()
+                        : s.waitBecause(task.kind().description() + " in progress", SOON));
     }
 
     /** Returns the decision that ends or replaces a task whose result is no longer wanted. */
@@ -30,22 +33,38 @@ final class RunningTask {
         boolean lostKey = s.cluster().reachable() && !s.iLead();
         boolean leadsAsPrimary = s.iLead() && !s.inStandbyCluster();
         return switch (task.kind()) {
-            case START_PRIMARY, RESTART_PRIMARY, PROMOTE -> lostKey && !s.paused()
-                    ? s.start(
-                            new Action.StopPostgres(true),
-                            "lost leader before " + task.kind().description() + ": stopping PostgreSQL, because it might otherwise become primary",
-                            s.memory().with(s.memory().fencing().stopping(false)))
-                    : cancelLateStart(s, task);
-            case PRE_PROMOTE -> lostKey ? s.then(new Action.CancelTask(), "lost leader before promote") : Optional.empty();
+            case START_PRIMARY, RESTART_PRIMARY, PROMOTE ->
+                lostKey && !s.paused()
+                        ? s.start(
+                                new Action.StopPostgres(true),
+                                "lost leader before " + task.kind().description()
+                                        + ": stopping PostgreSQL, because it might otherwise become primary",
+                                s.memory().with(s.memory().fencing().stopping(false)))
+                        : cancelLateStart(s, task);
+            case PRE_PROMOTE ->
+                lostKey ? s.then(new Action.CancelTask(), "lost leader before promote") : Optional.empty();
             // A restored backup has the cluster's system identifier, so it could be elected in place of the newer data.
-            case INITDB -> cancelIf(s, s.cluster().systemId().isPresent(),
-                    "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead");
-            case CRASH_RECOVERY -> s.anotherLeads()
-                    ? s.then(new Action.CancelTask(), "another node is the leader: canceling crash recovery before it writes a checkpoint")
-                    : Optional.empty();
-            case CLONE, REINITIALIZE -> cancelIf(s, leadsAsPrimary,
-                    "the standby cluster is being promoted: canceling the clone, so that a member with data can take over");
-            case FETCH_SLOTS -> cancelIf(s, s.nobodyLeads() || leadsAsPrimary, "the primary is gone: canceling the copy of its logical slots");
+            case INITDB ->
+                cancelIf(
+                        s,
+                        s.cluster().systemId().isPresent(),
+                        "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead");
+            case CRASH_RECOVERY ->
+                s.anotherLeads()
+                        ? s.then(
+                                new Action.CancelTask(),
+                                "another node is the leader: canceling crash recovery before it writes a checkpoint")
+                        : Optional.empty();
+            case CLONE, REINITIALIZE ->
+                cancelIf(
+                        s,
+                        leadsAsPrimary,
+                        "the standby cluster is being promoted: canceling the clone, so that a member with data can take over");
+            case FETCH_SLOTS ->
+                cancelIf(
+                        s,
+                        s.nobodyLeads() || leadsAsPrimary,
+                        "the primary is gone: canceling the copy of its logical slots");
             case START_REPLICA -> whileStandbyStarts(s);
             case RESTART_REPLICA -> whileStandbyStarts(s).or(() -> cancelRestartIfNeeded(s, task));
             default -> Optional.empty();
@@ -59,13 +78,22 @@ final class RunningTask {
     /** A task that changes the upstream may replace the start task; that does not interrupt PostgreSQL's startup. */
     private static Optional<Decision> whileStandbyStarts(Situation s) {
         return s.postgres().isStartingStandby()
-                ? Following.upstreamWhileStarting(s).or(() -> s.paused() ? Optional.empty() : RestartAsLeader.releaseIfStandbyStillStarting(s))
+                ? Following.upstreamWhileStarting(s)
+                        .or(() -> s.paused() ? Optional.empty() : RestartAsLeader.releaseIfStandbyStillStarting(s))
                 : Optional.empty();
     }
 
     private static Optional<Decision> cancelLateStart(Situation s, TaskView task) {
-        return task.kind() == TaskKind.START_PRIMARY && s.iLead() && !s.paused() && RestartAsLeader.timeLeftToStart(s).isNegative()
-                ? Successor.ifSuccessorExists(s, () -> s.then(new Action.CancelTask(), "stopped PostgreSQL because of startup timeout", Handover.abandon(s)))
+        return task.kind() == TaskKind.START_PRIMARY
+                        && s.iLead()
+                        && !s.paused()
+                        && RestartAsLeader.timeLeftToStart(s).isNegative()
+                ? Successor.ifSuccessorExists(
+                        s,
+                        () -> s.then(
+                                new Action.CancelTask(),
+                                "stopped PostgreSQL because of startup timeout",
+                                s.abandoningStop()))
                 : Optional.empty();
     }
 
@@ -74,8 +102,9 @@ final class RunningTask {
      * released, and despite a checkpoint that delays a requested failover.
      */
     private static boolean isOverdue(Situation s, TaskView task) {
-        boolean hangs = s.iLead() && s.postgres().role().isEmpty() && task.kind().keepsPostgresRunning();
-        return (hangs || s.isHandingOver(Phase.CHECKPOINT) && Handover.isFailover(s))
+        boolean hangs =
+                s.iLead() && s.postgres().role().isEmpty() && task.kind().keepsPostgresRunning();
+        return (hangs || s.isInPhase(Phase.CHECKPOINT) && s.requestedPurpose() == Purpose.FAILOVER)
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
     }
 

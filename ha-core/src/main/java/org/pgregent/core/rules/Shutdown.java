@@ -5,8 +5,6 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.HandoverMemory;
-import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
@@ -21,6 +19,9 @@ import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView;
 import org.pgregent.core.race.Candidate;
 import org.pgregent.core.race.PromotionCheck;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 
 /**
  * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL or, in asynchronous mode, is within maximum_lag_on_failover.
@@ -28,13 +29,7 @@ import org.pgregent.core.race.PromotionCheck;
  */
 final class Shutdown {
 
-    /** After this many failed stops, one minute each, the agent exits, and the guard has to kill PostgreSQL. */
-    private static final int STOPS_MAX = 4;
-
-    private static final Duration SOON = Duration.ofMillis(50);
-
-    /** A third of Kubernetes' default grace period. No synchronous standby is replaced during this wait. */
-    private static final Duration CHECKPOINT_TIMEOUT = Duration.ofSeconds(10);
+    private static final Purpose PURPOSE = Purpose.AGENT_SHUTDOWN;
 
     /** The time for a standby to flush the WAL that it has received. */
     private static final Duration LAST_WAL_TIMEOUT = Duration.ofSeconds(1);
@@ -91,12 +86,11 @@ final class Shutdown {
     /** Waits briefly for the DCS, because releasing the leader key saves the next leader the wait for its expiry. */
     private static Optional<Decision> waitForDcs(Situation s) {
         String waiting = "agent shutdown: waiting for the DCS to become accessible, to release the leader key";
-        if (s.isHandingOver(Phase.STOP)) {
-            return s.thenSoon(waiting, confirming(s), SOON);
+        if (s.isInPhase(Phase.STOP)) {
+            return s.thenSoon(waiting, StopSteps.entering(s, PURPOSE, Phase.CONFIRM), StopSteps.SOON);
         }
-        boolean withinTimeout = s.memory()
-                .handover()
-                .progress()
+        boolean withinTimeout = s.plannedStop()
+                .filter(stop -> !stop.phase().isBefore(Phase.STOP))
                 .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT) <= 0)
                 .orElse(false);
         return withinTimeout && s.leaseHasTime()
@@ -108,13 +102,10 @@ final class Shutdown {
                         "agent shutdown: the DCS is not accessible, so the leader key will expire with its lease");
     }
 
-    private static Memory confirming(Situation s) {
-        return s.memory().with(s.memory().handover().at(Successor.phase(s, Phase.CONFIRM, Optional.empty())));
-    }
-
     private static Optional<Decision> stop(Situation s) {
-        int failed = s.memory().failure(TaskKind.STOP).map(f -> f.times()).orElse(0);
-        if (failed >= STOPS_MAX) {
+        int failed = s.failures(TaskKind.STOP);
+        if (failed >= PURPOSE.stopAttempts()) {
+            // The guard has to kill PostgreSQL.
             return s.then(
                     new Action.Exit(0, "PostgreSQL shutdown failed, leader key not removed."),
                     "agent shutdown: exiting although PostgreSQL could not be stopped" + s.lastFailure(TaskKind.STOP));
@@ -124,33 +115,16 @@ final class Shutdown {
                     "agent shutdown: PostgreSQL has just started: waiting for a standby to connect, so that it can receive the last WAL",
                     Duration.ofMillis(100));
         }
-        Optional<Decision> draining = failed == 0
-                ? Drain.awaitClients(s, "agent shutdown", s.memory(), why -> stopNow(s, failed)
-                        .map(stop -> stop.withWarning("Stopping PostgreSQL although " + why)))
-                : Optional.empty();
-        return checkpointBeforeDrain(s).or(() -> draining).or(() -> stopNow(s, failed));
-    }
-
-    /** Shortens the shutdown checkpoint, which could otherwise take longer than clients are held. It may fail. */
-    private static Optional<Decision> checkpointBeforeDrain(Situation s) {
-        if (!Drain.isNeeded(s)
-                || !s.postgres().isPrimary()
-                || s.memory().drain().startedNanos().isPresent()
-                || s.memory().failure(TaskKind.STOP).isPresent()) {
-            return Optional.empty();
-        }
-        String why = "agent shutdown: running a checkpoint before stopping PostgreSQL";
-        Optional<TaskView> checkpoint = s.node().task().filter(task -> task.kind() == TaskKind.CHECKPOINT);
-        if (s.busy()) {
-            return checkpoint
-                    .filter(task -> s.now().since(task.startedNanos()).compareTo(CHECKPOINT_TIMEOUT) < 0)
-                    .flatMap(task -> s.waitBecause(why, RunningTask.SOON));
-        }
-        boolean recent = checkpoint
-                .flatMap(TaskView::endedNanos)
-                .filter(at -> s.now().since(at).compareTo(s.settings().ttl().multipliedBy(2)) < 0)
-                .isPresent();
-        return recent ? Optional.empty() : s.start(new Action.Checkpoint(), why);
+        return StopSteps.advance(
+                s,
+                new StopSteps.Order(
+                        PURPOSE,
+                        "agent shutdown",
+                        failed == 0,
+                        s.memory(),
+                        why -> Optional.empty(),
+                        () -> stopNow(s, failed)),
+                s.plannedStop().map(PlannedStop::phase));
     }
 
     private static Optional<Decision> stopNow(Situation s, int failed) {
@@ -158,13 +132,11 @@ final class Shutdown {
         // A shutdown checkpoint that precedes the first stop belongs to a server that is starting again. A restart may
         // also get that far before it is canceled.
         Memory next = s.iLead() && s.postgres().isPrimary() && !s.node().isRunning(TaskKind.RESTART_PRIMARY)
-                ? s.memory()
-                        .withoutFailure(TaskKind.START_PRIMARY)
-                        .with(s.memory().handover().at(Successor.phase(s, Phase.STOP, Optional.empty())))
-                : written && failed == 0 ? Handover.abandon(s) : s.memory();
+                ? StopSteps.entering(s, PURPOSE, Phase.STOP).withoutFailure(TaskKind.START_PRIMARY)
+                : written && failed == 0 ? s.abandoningStop() : s.memory();
         // The last stop attempt uses immediate mode if the shutdown checkpoint is written, as no WAL is then lost.
         return s.start(
-                new Action.StopPostgres(failed == STOPS_MAX - 1 && written),
+                new Action.StopPostgres(failed == PURPOSE.stopAttempts() - 1 && written),
                 "agent shutdown: stopping PostgreSQL" + s.lastFailure(TaskKind.STOP),
                 next);
     }
@@ -189,14 +161,12 @@ final class Shutdown {
         boolean wasPrimary = s.postgres()
                 .control()
                 .map(Control::wasPrimary)
-                .orElse(s.memory().handover().progress().isPresent()
-                        || s.postgres().dataDir() == DataDir.INACCESSIBLE);
-        boolean waiting = s.isHandingOver(Phase.CONFIRM);
+                .orElse(s.plannedStop().isPresent() || s.postgres().dataDir() == DataDir.INACCESSIBLE);
+        boolean waiting = s.isInPhase(Phase.CONFIRM);
         if (!wasPrimary || candidates.isEmpty() && !waiting) {
             return Optional.empty();
         }
-        Optional<Control> control =
-                Successor.cleanShutdown(s, s.memory().handover().progress());
+        Optional<Control> control = Successor.cleanShutdown(s);
         if (control.isEmpty()) {
             return stopping
                     ? Optional.empty()
@@ -204,21 +174,20 @@ final class Shutdown {
                             .or(() ->
                                     exitKeepingLeaderKey(s, Optional.empty(), "PostgreSQL did not shut down cleanly"));
         }
-        Optional<HandoverMemory.Progress> confirming =
-                s.memory().handover().progress().filter(h -> h.phase() == Phase.CONFIRM);
-        if (confirming.isEmpty()) {
-            return queryCandidates(s, candidates, confirming(s));
-        }
-        boolean answered = s.node().peers().areFresh(confirming.get().sinceNanos(), s.now());
-        Optional<NodeName> successor =
-                answered ? Successor.firstWithAllWal(s, candidates, control.get()) : Optional.empty();
-        if (successor.isPresent()) {
-            return s.releaseKeyAfter(
-                    control.get(),
-                    "agent shutdown: %s has received all WAL up to the shutdown checkpoint at %s: releasing the leader key"
-                            .formatted(successor.get(), control.get().checkpoint()),
-                    s.memory());
-        }
+        return StopSteps.confirm(
+                s,
+                PURPOSE,
+                "agent shutdown",
+                candidates,
+                control.get(),
+                StopSteps.confirmingSince(s),
+                waited -> withoutSuccessor(s, candidates, control.get().checkpoint(), waited));
+    }
+
+    /** Ends the wait for a member with all WAL, if it has lasted long enough. */
+    private static Optional<Decision> withoutSuccessor(
+            Situation s, List<NodeName> candidates, Lsn end, Duration waited) {
+        boolean stopping = s.node().isRunning(TaskKind.STOP);
         // Without synchronous mode, the next leader would lack the same WAL after the lease has expired.
         boolean answeredAfterStop = !stopping
                 && s.node()
@@ -227,7 +196,7 @@ final class Shutdown {
                                 s.node()
                                         .task()
                                         .flatMap(TaskView::endedNanos)
-                                        .orElse(confirming.get().sinceNanos()),
+                                        .orElse(StopSteps.confirmingSince(s).orElseThrow()),
                                 s.now());
         Optional<NodeName> lagging = candidates.stream()
                 .filter(name -> answeredAfterStop && !s.settings().sync().isOn() && anyRuns(s, List.of(name)))
@@ -236,22 +205,20 @@ final class Shutdown {
                         && !PromotionCheck.lagsAfterRelease(s, Candidate.of(answer)))
                 .map(PeerAnswer::name)
                 .findFirst();
-        Duration waited = s.now().since(confirming.get().sinceNanos());
+
         if (lagging.isPresent() && waited.compareTo(LAST_WAL_TIMEOUT) > 0) {
             return s.releaseKey(
-                    control.map(Control::checkpoint),
+                    Optional.of(end),
                     "agent shutdown: %s is within maximum_lag_on_failover: releasing the leader key"
                             .formatted(lagging.get()),
                     s.memory());
         }
-        if (!stopping && (waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0 || !anyRuns(s, candidates))) {
-            return exitKeepingLeaderKey(
-                    s,
-                    control.map(Control::checkpoint),
-                    "no member confirmed that it has received the shutdown checkpoint at "
-                            + control.get().checkpoint());
-        }
-        return queryCandidates(s, candidates, s.memory());
+        return !stopping && (waited.compareTo(Successor.CONFIRM_TIMEOUT) > 0 || !anyRuns(s, candidates))
+                ? exitKeepingLeaderKey(
+                        s,
+                        Optional.of(end),
+                        "no member confirmed that it has received the shutdown checkpoint at " + end)
+                : Optional.empty();
     }
 
     private static boolean anyRuns(Situation s, List<NodeName> candidates) {
@@ -260,18 +227,9 @@ final class Shutdown {
                 .anyMatch(MemberView::isRunning);
     }
 
-    private static Optional<Decision> queryCandidates(Situation s, List<NodeName> candidates, Memory next) {
-        String waiting = "agent shutdown: waiting until a member has received the shutdown checkpoint";
-        return candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s)
-                ? s.thenSoon(waiting, next, SOON)
-                : s.then(new Action.ProbeMembers(candidates), waiting, next);
-    }
-
     /** Publishes the last WAL position before exiting, so that the next leader's lag can be checked against it. */
     private static Optional<Decision> exitKeepingLeaderKey(Situation s, Optional<Lsn> last, String why) {
-        boolean tried = s.memory()
-                .handover()
-                .progress()
+        boolean tried = s.plannedStop()
                 .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT.multipliedBy(2)) > 0)
                 .orElse(false);
         if (last.isPresent() && !last.equals(s.cluster().optime()) && !tried) {

@@ -4,16 +4,13 @@ import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
-import org.pgregent.core.decide.TaskMemory;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.stop.Purpose;
 
 /** The rules that only the leader of a standby cluster needs. Otherwise it is a standby that follows the source. */
 final class StandbyLeader {
-
-    /** The number of one-minute attempts at a fast shutdown, which delivers the last WAL to the other site. */
-    private static final int FAST_STOPS_MAX = 10;
 
     private StandbyLeader() {}
 
@@ -21,8 +18,18 @@ final class StandbyLeader {
         if (!s.iLead() || !s.node().mayBeWritable() || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
         }
-        return s.attemptOrSkip(new Action.StopPostgres(s.failures(TaskKind.STOP) >= FAST_STOPS_MAX), "demoting to a standby cluster",
-                        s.memory().with(s.memory().handover().cancelled()));
+        // A fast shutdown delivers the last WAL to the other site.
+        Action.Task stop = new Action.StopPostgres(s.failures(TaskKind.STOP) >= Purpose.DEMOTION.stopAttempts());
+        return StopSteps.advance(
+                s,
+                new StopSteps.Order(
+                        Purpose.DEMOTION,
+                        "demotion",
+                        true,
+                        s.memory(),
+                        why -> Optional.empty(),
+                        () -> s.attemptOrSkip(stop, "demoting to a standby cluster", s.abandoningStop())),
+                Optional.empty());
     }
 
     /**

@@ -6,7 +6,6 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
@@ -20,6 +19,8 @@ import org.pgregent.core.race.Eligibility;
 import org.pgregent.core.race.Objection;
 import org.pgregent.core.race.PromotionCheck;
 import org.pgregent.core.race.Verdict;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
 
 /** Finds the members that could take over in a switchover or agent shutdown, and those that have all WAL. */
 final class Successor {
@@ -122,27 +123,17 @@ final class Successor {
                         .isPresent();
     }
 
-    static HandoverMemory.Progress phase(Situation s, HandoverMemory.Phase phase, Optional<String> request) {
-        Optional<HandoverMemory.Progress> before = s.memory().handover().progress();
-        return new HandoverMemory.Progress(
-                before.map(HandoverMemory.Progress::version).or(() -> request).orElse(""),
-                phase,
-                s.now().monotonicNanos(),
-                s.postgres().wal().written().or(() -> before.flatMap(HandoverMemory.Progress::position)));
-    }
-
     /**
      * Returns pg_control once it shows the requested clean shutdown, after which no more WAL is written. A server that
      * is starting still shows its previous shutdown, so only the stop of a running primary need not have finished.
      */
-    static Optional<Control> cleanShutdown(Situation s, Optional<HandoverMemory.Progress> stop) {
-        boolean stopsPrimary =
-                s.isHandingOver(HandoverMemory.Phase.STOP) || s.isHandingOver(HandoverMemory.Phase.CONFIRM);
+    static Optional<Control> cleanShutdown(Situation s) {
+        boolean stopsPrimary = s.isInPhase(Phase.STOP) || s.isInPhase(Phase.CONFIRM);
         if (s.node().isRunning(TaskKind.STOP) && !stopsPrimary) {
             return Optional.empty();
         }
-        return s.postgres().control().filter(c -> c.state().equals("shut down")).filter(c -> stop.flatMap(
-                        HandoverMemory.Progress::position)
+        return s.postgres().control().filter(c -> c.state().equals("shut down")).filter(c -> s.plannedStop()
+                .flatMap(PlannedStop::position)
                 .map(before -> !before.isAfter(c.checkpoint()))
                 .orElse(true));
     }

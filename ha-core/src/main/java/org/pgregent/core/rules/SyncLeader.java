@@ -298,16 +298,20 @@ final class SyncLeader {
     }
 
     private static Optional<Decision> set(Situation s, StandbyNames names) {
-        return s.attemptOrSkip(new Action.SetStandbyNames(names), "setting synchronous_standby_names to '%s'".formatted(names),
-                        s.memory()
-                                .withoutFailure(TaskKind.AWAIT_STANDBY_NAMES)
-                                .with(s.memory().sync().setting(s, names)));
+        return s.attemptOrSkip(
+                new Action.SetStandbyNames(names),
+                "setting synchronous_standby_names to '%s'".formatted(names),
+                s.memory()
+                        .withoutFailure(TaskKind.AWAIT_STANDBY_NAMES)
+                        .with(s.memory().sync().setting(s, names)));
     }
 
     private static Optional<Decision> await(Situation s, StandbyNames names) {
         boolean wereEmpty = !s.memory().sync().commitsWait();
         boolean pointless = wereEmpty && s.node().isRunning(TaskKind.CHECKPOINT);
-        return names.isEmpty() || pointless ? Optional.empty() : s.attemptOrSkip(
+        return names.isEmpty() || pointless
+                ? Optional.empty()
+                : s.attemptOrSkip(
                         new Action.AwaitStandbyNames(names, wereEmpty),
                         "checking that all PostgreSQL processes use synchronous_standby_names = '%s'".formatted(names));
     }

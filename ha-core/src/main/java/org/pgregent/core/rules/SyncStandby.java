@@ -45,7 +45,8 @@ final class SyncStandby {
         }
         boolean reached =
                 s.walEnd().filter(mine -> !memory.goal().get().isAheadOf(mine)).isPresent();
-        return reached ? s.attemptOrSkip(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
+        return reached
+                ? s.attemptOrSkip(new Action.RecordCaughtUp(), "this cloned standby has caught up with the leader")
                 : Optional.empty();
     }
 

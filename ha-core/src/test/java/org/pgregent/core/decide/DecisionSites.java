@@ -7,7 +7,9 @@ import java.lang.reflect.Method;
 import java.net.URISyntaxException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.IdentityHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -23,6 +25,7 @@ import org.objectweb.asm.Label;
 import org.objectweb.asm.MethodVisitor;
 import org.objectweb.asm.Opcodes;
 import org.objectweb.asm.Type;
+import org.pgregent.core.stop.Interruption;
 
 /**
  * Finds out which places in the rules have decided an HA cycle. A place is a call of a method of {@link Situation} that
@@ -52,7 +55,11 @@ public final class DecisionSites extends ClassLoader {
     public static Object run(Class<?> type, String name, Object... arguments)
             throws ReflectiveOperationException, IOException, URISyntaxException {
         DecisionSites loader = new DecisionSites();
-        Path classes = Path.of(Decider.class.getProtectionDomain().getCodeSource().getLocation().toURI());
+        Path classes = Path.of(Decider.class
+                .getProtectionDomain()
+                .getCodeSource()
+                .getLocation()
+                .toURI());
         try (Stream<Path> files = Files.list(classes.resolve(RULES))) {
             files.forEach(file -> loader.instrumented(RULES + "/" + file.getFileName()));
         }
@@ -70,6 +77,29 @@ public final class DecisionSites extends ClassLoader {
             throw new IllegalStateException("no place that decides was found in " + RULES);
         }
         return KNOWN.stream().filter(site -> !REACHED.contains(site)).collect(Collectors.toCollection(TreeSet::new));
+    }
+
+    /** Returns the cells of {@link Interruption#TABLE} that no {@link #run} has looked up. */
+    public static List<String> unreachedCells() {
+        List<String[]> rows =
+                Interruption.TABLE.lines().map(line -> line.split(" +")).toList();
+        List<String> cells = new ArrayList<>();
+        for (String[] row : rows.subList(1, rows.size())) {
+            for (int column = 2; column < row.length; column++) {
+                String interruption = rows.get(0)[column];
+                if (!row[column].equals("-")
+                        && Stream.of(row[1].split(","))
+                                .noneMatch(phase -> REACHED.contains(interruption + row[0] + phase))) {
+                    cells.add("%s of %s in %s".formatted(interruption, row[0], row[1]));
+                }
+            }
+        }
+        return cells;
+    }
+
+    /** Called by the copy. */
+    public static void lookedUp(Object interruption, Object purpose, Object phase) {
+        REACHED.add("" + interruption + purpose + phase);
     }
 
     /** Called by the copy. */
@@ -105,12 +135,17 @@ public final class DecisionSites extends ClassLoader {
     private byte[] instrumented(String file) {
         try (InputStream in = getResourceAsStream(file)) {
             ClassWriter writer = new ClassWriter(ClassWriter.COMPUTE_MAXS);
-            new ClassReader(in).accept(new ClassVisitor(Opcodes.ASM9, writer) {
-                @Override
-                public MethodVisitor visitMethod(int access, String name, String type, String signature, String[] thrown) {
-                    return new Reporter(super.visitMethod(access, name, type, signature, thrown), file, name);
-                }
-            }, 0);
+            new ClassReader(in)
+                    .accept(
+                            new ClassVisitor(Opcodes.ASM9, writer) {
+                                @Override
+                                public MethodVisitor visitMethod(
+                                        int access, String name, String type, String signature, String[] thrown) {
+                                    return new Reporter(
+                                            super.visitMethod(access, name, type, signature, thrown), file, name);
+                                }
+                            },
+                            0);
             return writer.toByteArray();
         } catch (IOException e) {
             throw new UncheckedIOException(e);
@@ -129,6 +164,18 @@ public final class DecisionSites extends ClassLoader {
         }
 
         @Override
+        public void visitCode() {
+            super.visitCode();
+            if (file.endsWith("/Interruption.class") && method.equals("responseOf")) {
+                for (int argument = 0; argument < 3; argument++) {
+                    super.visitVarInsn(Opcodes.ALOAD, argument);
+                }
+                super.visitMethodInsn(
+                        Opcodes.INVOKESTATIC, SELF, "lookedUp", "(" + "Ljava/lang/Object;".repeat(3) + ")V", false);
+            }
+        }
+
+        @Override
         public void visitLineNumber(int number, Label start) {
             line = number;
             super.visitLineNumber(number, start);
@@ -142,7 +189,8 @@ public final class DecisionSites extends ClassLoader {
                 KNOWN.add(site);
                 super.visitInsn(Opcodes.DUP);
                 super.visitLdcInsn(site);
-                super.visitMethodInsn(Opcodes.INVOKESTATIC, SELF, "built", "(Ljava/util/Optional;Ljava/lang/String;)V", false);
+                super.visitMethodInsn(
+                        Opcodes.INVOKESTATIC, SELF, "built", "(Ljava/util/Optional;Ljava/lang/String;)V", false);
             }
         }
 

@@ -45,6 +45,9 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 
 /**
  * The inputs of one HA cycle of node n1, parsed from text. The first token of each line names the input:
@@ -106,6 +109,7 @@ import org.pgregent.core.model.WalEnd;
  *     broken=400s                the time since the primary's last sign of life
  *     standbysAt=90              the members' WAL position in the previous HA cycle
  * peers asked=1s n3=100/1 n2=unreachable n4=primary n5=down
+ * announcement                   the expected result includes the {@link Announcement}
  * failsafe key=n1,n2             see {@link FailsafeTokens}
  * </pre>
  *
@@ -173,8 +177,8 @@ final class Scenario {
                 case "memory" -> scenario.memory = new Tokens(rest);
                 case "failsafe" -> scenario.failsafe = new FailsafeTokens(new Tokens(rest).tokens);
                 case "peers" -> scenario.peers = new Tokens(rest);
-                case "without" -> {}
-default -> throw new IllegalArgumentException("not understood: " + line);
+                case "without", "announcement" -> {}
+                default -> throw new IllegalArgumentException("not understood: " + line);
             }
         }
         return scenario;
@@ -184,10 +188,21 @@ default -> throw new IllegalArgumentException("not understood: " + line);
         return decide(decider, clusterView());
     }
 
+    /** Returns what the node would say in its member key after the decision. */
+    String announcement(Decision decision) {
+        Settings settings = Settings.from(new DynamicConfig(config), Duration.ofSeconds(20));
+        Announcement said = Announcement.after(decision, true, nodeView(postgres(settings)), settings);
+        return ", announcing %s with the tags %s"
+                .formatted(
+                        said.role().map(Object::toString).orElse("no role"),
+                        said.tags().all());
+    }
+
     /** Runs the decider on the given cluster view instead of the view that the scenario text describes. */
     Decision decide(Decider decider, ClusterView cluster) {
         DynamicConfig given = cluster.config().map(Versioned::value).orElse(new DynamicConfig(config));
-        Settings settings = Settings.from(node.has("unusable-config") ? new DynamicConfig(Map.of()) : given, Duration.ofSeconds(20));
+        Settings settings = Settings.from(
+                node.has("unusable-config") ? new DynamicConfig(Map.of()) : given, Duration.ofSeconds(20));
         Now now = new Now(NOW, WALL, 0);
         NodeView own = nodeView(postgres(settings));
         return decider.decide(cluster.correctedBy(cluster.evidence(), own), own, settings, now, memoryNow());
@@ -239,8 +254,10 @@ default -> throw new IllegalArgumentException("not understood: " + line);
                 .findFirst()
                 .orElse("replica");
         fields.put("role", role);
-        if (w.has("no-address")) { fields.remove("conn_url"); }
-if (w.has("outside")) {
+        if (w.has("no-address")) {
+            fields.remove("conn_url");
+        }
+        if (w.has("outside")) {
             fields.put(MemberView.OUTSIDE, "far:5432");
         }
         if (w.has("not-streaming")) {
@@ -650,8 +667,8 @@ if (w.has("outside")) {
             case "absent" -> GuardView.ABSENT;
             case "nowatchdog" -> new GuardView(true, Optional.empty(), Duration.ZERO, true);
             case "idle" -> new GuardView(true, Optional.empty());
-            
-case "late" ->
+
+            case "late" ->
                 new GuardView(true, Optional.of(NOW + Duration.ofSeconds(2).toNanos()));
             default ->
                 new GuardView(
@@ -759,9 +776,12 @@ case "late" ->
         return new LeaderMemory(
                 memory.has("led") ? Optional.of(LEASE) : Optional.empty(),
                 memory.has("led"),
-                Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())), memory.has("justRenewed"), ago("broken"),
+                Optional.of(ago("kept").orElse(NOW - Duration.ofSeconds(1).toNanos())),
+                memory.has("justRenewed"),
+                ago("broken"),
                 new Lsn(memory.number("standbysAt").orElse(Long.MAX_VALUE)),
-                memory.number("stuckAt").map(Lsn::new), false,
+                memory.number("stuckAt").map(Lsn::new),
+                false,
                 new TreeMap<>());
     }
 
@@ -786,11 +806,12 @@ case "late" ->
                                 && memory.time("leaderless")
                                         .filter(time -> time.compareTo(seconds(parts[0])) > 0)
                                         .isPresent()));
-        Optional<HandoverMemory.Progress> progress = memory.get("handover")
+        Optional<PlannedStop> progress = memory.get("handover")
                 .map(text -> text.split("/"))
-                .map(parts -> new HandoverMemory.Progress(
+                .map(parts -> new PlannedStop(
+                        Purpose.SWITCHOVER,
+                        Phase.valueOf(parts[0]),
                         "v-failover",
-                        HandoverMemory.Phase.valueOf(parts[0]),
                         NOW - seconds(parts.length > 2 ? parts[2] : "1s").toNanos(),
                         parts.length > 1 ? Optional.of(new Lsn(Long.parseLong(parts[1]))) : Optional.empty()));
         return new HandoverMemory(request, progress, ago("handedOver"));
@@ -815,7 +836,9 @@ case "late" ->
         Optional<RestartMemory.Restarting> underWay = memory.get("restarting")
                 .map(text -> text.split("/", 2))
                 .map(parts -> new RestartMemory.Restarting(
-                        Optional.of(parts.length > 1 ? parts[1] : "7").filter(id -> !id.equals("none")).map(Long::valueOf),
+                        Optional.of(parts.length > 1 ? parts[1] : "7")
+                                .filter(id -> !id.equals("none"))
+                                .map(Long::valueOf),
                         new RestartRequest(memory.has("no-drain") ? Map.of("drain", false) : Map.of()),
                         parts[0].equals("STOP")));
         Optional<RestartPlan> planned = memory.get("scheduled")

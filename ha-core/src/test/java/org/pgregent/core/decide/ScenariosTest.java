@@ -30,7 +30,8 @@ class ScenariosTest {
         /** A line {@code without TEXT} leaves out the rule that begins so, to reach a check that only backs that rule up. */
         Decision decide() {
             Decider decider = new Decider(RuleBook.RULES.stream()
-                    .filter(rule -> situation.stream().noneMatch(input -> ("without " + rule.sentence()).startsWith(input)))
+                    .filter(rule ->
+                            situation.stream().noneMatch(input -> ("without " + rule.sentence()).startsWith(input)))
                     .toList());
             return Scenario.parse(situation).decide(decider);
         }
@@ -38,8 +39,13 @@ class ScenariosTest {
         String actual() {
             Decision d = decide();
             return "→ %s because \"%s\"%s"
-                    .formatted(
-                            d.action(), d.because(), d.memory().drain().held().isPresent() ? ", holding clients" : "");
+                            .formatted(
+                                    d.action(),
+                                    d.because(),
+                                    d.memory().drain().held().isPresent() ? ", holding clients" : "")
+                    + (situation.contains("announcement")
+                            ? Scenario.parse(situation).announcement(d)
+                            : "");
         }
 
         String rule() {
@@ -61,7 +67,9 @@ class ScenariosTest {
     @Test
     void everyPlaceThatDecidesIsReachedByAScenario() throws Exception {
         DecisionSites.run(ScenariosTest.class, "decideAll");
-        assertThat(DecisionSites.unreached()).as("places in the rules that decide in no scenario").isEmpty();
+        assertThat(DecisionSites.unreached())
+                .as("places in the rules that decide in no scenario")
+                .isEmpty();
     }
 
     static void decideAll() throws IOException {

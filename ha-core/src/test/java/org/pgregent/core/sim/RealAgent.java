@@ -92,7 +92,7 @@ class RealAgent implements SimAgent {
         Situation s = situation(cycle);
         boolean requested = s.node().shutdownRequested()
                 || s.request().isPresent()
-                || s.memory().handover().progress().isPresent()
+                || s.plannedStop().isPresent()
                 || s.paused()
                 || s.inStandbyCluster();
         boolean fenced = !s.iLead()

@@ -8,7 +8,6 @@ import java.util.function.UnaryOperator;
 import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
-import org.pgregent.core.decide.HandoverMemory.Phase;
 import org.pgregent.core.decide.LeaderMemory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.decide.Situation;
@@ -24,6 +23,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.rules.RuleBook;
+import org.pgregent.core.stop.Phase;
 
 /**
  * Deliberate bugs in the agent's decision rules: a rule is missing, a wrong rule takes precedence, or the rules ignore
@@ -263,7 +263,7 @@ final class RuleMutants {
                                 p,
                                 before(Rule.rule(
                                         "release unconfirmed",
-                                        s -> s.isHandingOver(Phase.STOP)
+                                        s -> s.isInPhase(Phase.STOP)
                                                         && s.iLead()
                                                         && !s.node().shutdownRequested()
                                                         && s.postgres().isStopped()
@@ -278,7 +278,7 @@ final class RuleMutants {
                                 p,
                                 before(Rule.rule(
                                         "release while stopping",
-                                        s -> s.isHandingOver(Phase.STOP)
+                                        s -> s.isInPhase(Phase.STOP)
                                                         && s.iLead()
                                                         && !s.node().shutdownRequested()
                                                 ? handOver(s)

@@ -9,6 +9,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.pgregent.core.decide.DecisionSites;
 
 /** The main class of {@code bin/simulate}. */
 final class SimulateMain {
@@ -31,16 +32,26 @@ final class SimulateMain {
         private final Set<Fault> faults = EnumSet.noneOf(Fault.class);
     }
 
-    public static void main(String[] args) {
+    public static void main(String[] args) throws Exception {
+        if (!List.of(args).contains("--unreached")) {
+            System.exit(simulate(args));
+        }
+        int exitCode = (Integer) DecisionSites.run(SimulateMain.class, "simulate", (Object) args);
+        System.out.println("Places in the rules that no seed reached: " + String.join(" ", DecisionSites.unreached()));
+        System.out.println("Interruptions of a planned stop that no seed reached:");
+        DecisionSites.unreachedCells().forEach(cell -> System.out.println("  " + cell));
+        System.exit(exitCode);
+    }
+
+    private static int simulate(String[] args) {
         Options options;
         try {
             options = parse(args);
         } catch (IllegalArgumentException wrong) {
             System.err.println("simulate: " + wrong.getMessage() + "; see --help");
-            System.exit(2);
-            return;
+            return 2;
         }
-        System.exit(run(options));
+        return run(options);
     }
 
     private static Options parse(String[] args) {
@@ -58,6 +69,7 @@ final class SimulateMain {
                             .map(Fault::valueOf)
                             .forEach(options.faults::add);
                 case "--trace" -> options.trace = true;
+                case "--unreached" -> {}
                 case "--hashes" -> options.hashes = true;
                 case "--keep-going" -> options.keepGoing = true;
                 case "--machine-freeze" -> options.machineFreeze = true;

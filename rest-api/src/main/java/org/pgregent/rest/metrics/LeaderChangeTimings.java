@@ -9,10 +9,10 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard.Cycle;
-import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.stop.PlannedStop;
 
 /**
  * Measures the phases of the last failover and switchover from this agent's HA cycles. The timings are exact for the
@@ -94,8 +94,7 @@ public final class LeaderChangeTimings {
             return Optional.empty();
         }
         Optional<String> now = cluster.leader().map(l -> l.name().value());
-        Optional<HandoverMemory.Progress> handover =
-                cycle.decision().memory().handover().progress();
+        Optional<PlannedStop> handover = cycle.decision().memory().handover().stop();
         if (now.isPresent() && now.equals(leader) && inProgress.isEmpty() && handover.isEmpty()) {
             return Optional.empty();
         }

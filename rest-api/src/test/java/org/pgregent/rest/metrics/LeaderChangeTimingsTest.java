@@ -8,9 +8,11 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
-import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
 import org.pgregent.rest.Cycles;
 import org.pgregent.rest.FakeClusterOperations;
 import org.pgregent.rest.Statuses;
@@ -42,7 +44,7 @@ class LeaderChangeTimingsTest {
         runCycle(millis, leader, postgres, Optional.empty());
     }
 
-    private void runCycle(int millis, String leader, PostgresView postgres, Optional<HandoverMemory.Phase> phase) {
+    private void runCycle(int millis, String leader, PostgresView postgres, Optional<Phase> phase) {
         if (leader.isEmpty()) {
             operations.keys.remove(FakeClusterOperations.BASE + "/leader");
         } else {
@@ -53,7 +55,7 @@ class LeaderChangeTimingsTest {
                 me,
                 operations.read().orElseThrow(),
                 postgres,
-                phase.map(p -> new HandoverMemory.Progress("1", p, 0, Optional.empty()))));
+                phase.map(p -> new PlannedStop(Purpose.SWITCHOVER, p, "1", 0, Optional.empty()))));
     }
 
     private static Map.Entry<String, Duration> took(String phase, int millis) {
@@ -81,9 +83,9 @@ class LeaderChangeTimingsTest {
     void theOldLeaderMeasuresItsPartOfASwitchover() {
         observeAs("n0");
         operations.set("failover", "{\"leader\": \"n0\", \"member\": \"n1\"}");
-        runCycle(1_000, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.CHECKPOINT));
-        runCycle(1_100, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.STOP));
-        runCycle(1_300, "n0", REPLICA, Optional.of(HandoverMemory.Phase.CONFIRM));
+        runCycle(1_000, "n0", PRIMARY, Optional.of(Phase.CHECKPOINT));
+        runCycle(1_100, "n0", PRIMARY, Optional.of(Phase.STOP));
+        runCycle(1_300, "n0", REPLICA, Optional.of(Phase.CONFIRM));
         runCycle(1_400, "", REPLICA);
         operations.set("failover", "{}");
         operations.set("members/n1", "{\"role\": \"primary\", \"state\": \"running\"}");
@@ -102,8 +104,8 @@ class LeaderChangeTimingsTest {
     @Test
     void aCancelledChangeOfLeaderIsNotCounted() {
         observeAs("n0");
-        runCycle(1_000, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.CHECKPOINT));
-        runCycle(1_100, "n0", PRIMARY, Optional.of(HandoverMemory.Phase.TAKE_BACK));
+        runCycle(1_000, "n0", PRIMARY, Optional.of(Phase.CHECKPOINT));
+        runCycle(1_100, "n0", PRIMARY, Optional.of(Phase.TAKE_BACK));
         runCycle(1_200, "n0", PRIMARY);
         assertThat(timings.last()).isEmpty();
         runCycle(2_000, "", PRIMARY);
