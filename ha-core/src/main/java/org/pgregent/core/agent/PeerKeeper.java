@@ -2,9 +2,12 @@ package org.pgregent.core.agent;
 
 import java.time.Duration;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Settings;
@@ -23,7 +26,8 @@ final class PeerKeeper {
     private long round;
     private Duration timeout = Duration.ZERO;
     private boolean timedOut;
-    private Optional<Long> raisedNanos = Optional.empty();
+    /** When each standby last missed the timeout. */
+    private final Map<NodeName, Long> missedNanos = new HashMap<>();
 
     PeerKeeper(Peers peers, Clock clock, Runnable waker) {
         this.peers = peers;
@@ -42,7 +46,7 @@ final class PeerKeeper {
         long queryRound;
         Duration within;
         synchronized (this) {
-            within = nextTimeout(cluster, settings);
+            within = nextTimeout(members, cluster, settings);
             queryRound = ++round;
             timeout = within;
             answers = new PeerAnswers(Optional.of(clock.monotonicNanos()), true, List.of());
@@ -53,28 +57,31 @@ final class PeerKeeper {
     /**
      * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake can
      * take longer than the usual timeout, and each new attempt would begin with another one. The raised timeout
-     * stays for one ttl, because an election needs several answers in a row.
+     * stays for one ttl in queries of that standby, because an election needs several answers in a row.
      */
-    private Duration nextTimeout(ClusterView cluster, Settings settings) {
-        boolean missed = timedOut
-                && answers.queriedNanos()
-                        .filter(at ->
-                                clock.monotonicNanos() - at < settings.ttl().toNanos())
-                        .isPresent()
-                && answers.answers().stream()
-                        .anyMatch(answer -> !answer.reachable()
-                                && !answer.down()
-                                && cluster.member(answer.name())
-                                        .filter(member -> member.isRunning() && !member.reportsPrimary())
-                                        .isPresent());
+    private Duration nextTimeout(List<Peers.Peer> members, ClusterView cluster, Settings settings) {
+        List<NodeName> late = answers.answers().stream()
+                .filter(answer -> timedOut && !answer.reachable() && !answer.down())
+                .map(PeerAnswer::name)
+                .toList();
+        late.forEach(name -> missedNanos.put(name, answers.queriedNanos().orElseThrow()));
+        missedNanos
+                .entrySet()
+                .removeIf(miss -> clock.monotonicNanos() - miss.getValue()
+                                >= settings.ttl().toNanos()
+                        || cluster.member(miss.getKey())
+                                .filter(member -> member.isRunning() && !member.reportsPrimary())
+                                .isEmpty());
+        List<NodeName> slow = members.stream()
+                .map(Peers.Peer::name)
+                .filter(missedNanos::containsKey)
+                .toList();
         Duration first = settings.memberTimeout();
         Duration limit = Collections.max(
                 List.of(first.multipliedBy(2), settings.retryTimeout().dividedBy(2)));
-        long now = clock.monotonicNanos();
-        raisedNanos = missed
-                ? Optional.of(now)
-                : raisedNanos.filter(at -> now - at < settings.ttl().toNanos());
-        return raisedNanos.isEmpty() ? first : Collections.min(List.of(timeout.multipliedBy(missed ? 2 : 1), limit));
+        return slow.isEmpty()
+                ? first
+                : Collections.min(List.of(timeout.multipliedBy(Collections.disjoint(slow, late) ? 1 : 2), limit));
     }
 
     private void answered(long queryRound, List<PeerAnswer> responses) {
