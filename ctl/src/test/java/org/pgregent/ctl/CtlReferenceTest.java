@@ -17,9 +17,9 @@ import picocli.CommandLine.Model.OptionSpec;
 import picocli.CommandLine.Model.PositionalParamSpec;
 
 /** Checks that docs/ctl.md matches the command definitions. {@code bin/dev/write-reference} regenerates the file. */
-class CtlReferenceTest {
+public class CtlReferenceTest {
 
-    private static final Path FILE = Path.of("..", "..", "docs", "ctl.md");
+    private static final Path FILE = Path.of("..", "docs", "ctl.md");
 
     private static final String HEAD = """
             # regentctl
@@ -96,7 +96,8 @@ class CtlReferenceTest {
                 .isEqualTo(now);
     }
 
-    private static String section(CommandLine command) {
+    /** Returns the section of the manual for a command. */
+    public static String section(CommandLine command) {
         CommandSpec spec = command.getCommandSpec();
         StringBuilder text = new StringBuilder("\n### " + spec.name() + "\n\n");
         text.append(lines(spec.usageMessage().description())).append("\n\n```\n");
@@ -106,13 +107,21 @@ class CtlReferenceTest {
                 .append('\n');
         String examples = lines(spec.usageMessage().footer());
         text.append(examples.isEmpty() ? "" : "\n" + examples + "\n").append("```\n\n");
-        text.append("| | |\n| --- | --- |\n");
+        text.append(
+                spec.args().stream()
+                                        .allMatch(arg -> arg.hidden()
+                                                || arg instanceof OptionSpec option
+                                                        && (option.usageHelp() || option.versionHelp()))
+                                && !spec.qualifiedName().startsWith("regentctl")
+                        ? ""
+                        : "| | |\n| --- | --- |\n");
         for (PositionalParamSpec parameter : spec.positionalParameters()) {
             text.append(row(parameter.paramLabel(), parameter));
         }
         for (OptionSpec option : spec.options()) {
             // Omit the options that every command has from the per-command tables.
-            if (!List.of("--help", "--version", "--api-url", "--group").contains(option.longestName())) {
+            if (!option.hidden()
+                    && !List.of("--help", "--version", "--api-url", "--group").contains(option.longestName())) {
                 String names = String.join(", ", option.names());
                 text.append(row(names + (option.arity().max() == 0 ? "" : " " + option.paramLabel()), option));
             }

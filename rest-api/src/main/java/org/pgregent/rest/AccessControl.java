@@ -78,6 +78,15 @@ final class AccessControl {
         }
     }
 
+    Optional<Reply> refusal(Route route, Caller caller) {
+        return switch (route.access) {
+            case ANYONE -> Optional.empty();
+            case OPERATOR -> isLocalOrMember(caller.from()) ? Optional.empty() : refusal(caller);
+            case ADMINISTRATOR -> refusal(caller);
+            case PRIMARY -> refusalOfFailsafe(caller);
+        };
+    }
+
     Optional<Reply> refusal(Caller caller) {
         return refusal(caller, this::isMember);
     }

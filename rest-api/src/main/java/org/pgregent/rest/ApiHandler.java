@@ -30,7 +30,6 @@ import org.pgregent.config.RestConfig;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.dcs.spi.net.RateLimit;
 import org.pgregent.rest.RestApi.Reply;
-import org.pgregent.rest.health.Health;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -40,9 +39,6 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ApiHandler.class);
     private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
-
-    /** The endpoints that read the DCS and can therefore block for seconds. */
-    private static final Set<String> DCS_ENDPOINTS = Set.of("cluster", "history", "config", "failsafe");
 
     private static final String ALLOWS_ORIGIN = "Access-Control-Allow-Origin";
     private static final Pattern LEADING_SLASHES = Pattern.compile("^/+");
@@ -55,7 +51,6 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final ExecutorService readers = threads("rest-dcs");
     private final ExecutorService health = threads("rest-health");
 
-    /** POST /failsafe has its own pool, because the calling primary demotes itself if the response is late. */
     private final ExecutorService failsafe = threads("rest-failsafe");
 
     private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
@@ -120,44 +115,44 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         // Restart the timer before completing the response, because Jetty may read the next request immediately.
         Exchange exchange = new Exchange(
                 request, response, Callback.from(() -> connections.awaitClient(connection), callback), caller(request));
-        if (request.getMethod().equals("GET") && exchange.path().startsWith(Health.PATH)) {
-            // The checks take seconds when a machine is lost, and an operator needs them most while the DCS is away.
-            exchange.answerUnless(api.regentApi().refusal(exchange.caller), health, () -> read(exchange));
-        } else if (request.getMethod().equals("GET") && StatusPage.contains(exchange.path())) {
-            exchange.answer(() -> read(exchange));
-        } else if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
+        Optional<Route> route = Route.of(request.getMethod(), exchange.path());
+        if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
             exchange.answer(StatusPage::redirect);
         } else if (onlyFailsafe
-                && !(request.getMethod().equals("POST") && exchange.path().equals("/failsafe"))) {
+                && route.filter(known -> known.lane.isAlwaysOpen()).isEmpty()) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
-        } else if (MODIFYING_METHODS.contains(request.getMethod())) {
-            // These requests block until the operation ends; separate threads keep health checks responsive.
-            request.addIdleTimeoutListener(timeout -> false);
-            exchange.answerUnless(
-                    refusalOfChange(exchange),
-                    exchange.path().equals("/failsafe") ? failsafe : changes,
-                    () -> change(exchange));
-        } else if (request.getMethod().equals("GET") && DCS_ENDPOINTS.contains(RestApi.firstSegment(exchange.path()))) {
-            exchange.answerOn(readers, () -> read(exchange));
-        } else if (request.getMethod().equals("GET") && exchange.path().equals(RegentApi.TOPOLOGY)) {
-            exchange.stream(api.regentApi().topology());
-        } else if (isForEvents(exchange)) {
-            exchange.stream(api.regentApi().events());
         } else {
-            exchange.answer(() -> read(exchange));
+            // A refused request takes no thread, so that strangers cannot keep the threads busy.
+            refusalOfWebPage(request)
+                    .or(() -> route.isEmpty()
+                            ? Optional.of(Reply.unsupported(request.getMethod()))
+                            : api.refusal(route.get(), exchange.caller))
+                    .ifPresentOrElse(
+                            refusal -> exchange.answer(() -> refusal), () -> serve(route.orElseThrow(), exchange));
         }
         return true;
+    }
+
+    private void serve(Route route, Exchange exchange) {
+        switch (route.lane) {
+            case DIRECT, PAGE -> exchange.answer(() -> read(exchange));
+            case DCS -> exchange.answerOn(readers, () -> read(exchange));
+            case HEALTH -> exchange.answerOn(health, () -> read(exchange));
+            case STREAM ->
+                exchange.stream(
+                        route == Route.EVENTS
+                                ? api.regentApi().events()
+                                : api.regentApi().topology());
+            case CHANGE, FAILSAFE -> {
+                exchange.request.addIdleTimeoutListener(timeout -> false);
+                exchange.answerOn(route.lane == Route.Lane.CHANGE ? changes : failsafe, () -> change(exchange));
+            }
+        }
     }
 
     /** Browsers send this header when they open a page. Accept is no evidence: some health checks also ask for HTML. */
     private static boolean isFromBrowser(Request request) {
         return request.getHeaders().contains("Upgrade-Insecure-Requests");
-    }
-
-    private boolean isForEvents(Exchange exchange) {
-        return exchange.request.getMethod().equals("GET")
-                && exchange.path().equals(RegentApi.EVENTS)
-                && api.regentApi().isOpenTo(exchange.caller);
     }
 
     private Reply read(Exchange exchange) {
@@ -168,11 +163,12 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 exchange.caller);
     }
 
-    private Optional<Reply> refusalOfChange(Exchange exchange) {
+    private Optional<Reply> refusalOfWebPage(Request request) {
         // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster. The
         // value "*" does not count, because operators set it for dashboards that only read.
-        String origin = exchange.request.getHeaders().get(HttpHeader.ORIGIN);
+        String origin = request.getHeaders().get(HttpHeader.ORIGIN);
         if (origin != null
+                && MODIFYING_METHODS.contains(request.getMethod())
                 && headers.entrySet().stream()
                         .noneMatch(header -> header.getKey().equalsIgnoreCase(ALLOWS_ORIGIN)
                                 && header.getValue().equals(origin))) {
@@ -181,7 +177,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                     "this web page may not change the cluster; to allow it, set " + ALLOWS_ORIGIN
                             + " in restapi.http_extra_headers to its origin"));
         }
-        return api.changes().refusal(exchange.request.getMethod(), exchange.path(), exchange.caller);
+        return Optional.empty();
     }
 
     private Reply change(Exchange exchange) throws InterruptedException {
@@ -237,11 +233,6 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             connections.awaitClient(connection());
             connections.stream(connection());
             hub.open(response, callback, caller.from());
-        }
-
-        /** A refused request takes no thread, so that strangers cannot keep the threads busy. */
-        void answerUnless(Optional<Reply> refusal, ExecutorService threads, Work work) {
-            refusal.ifPresentOrElse(reply -> answer(() -> reply), () -> answerOn(threads, work));
         }
 
         void answerOn(ExecutorService threads, Work work) {

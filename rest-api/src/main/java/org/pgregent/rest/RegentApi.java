@@ -4,8 +4,6 @@ import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
-import java.util.TreeSet;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import org.pgregent.core.agent.StatusBoard;
@@ -19,7 +17,6 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.rest.RestApi.Reply;
 import org.pgregent.rest.health.Finding;
 import org.pgregent.rest.metrics.DecisionCounts;
 import org.pgregent.rest.metrics.LeaderChangeTimings;
@@ -34,8 +31,6 @@ import org.slf4j.LoggerFactory;
 /** Serves the pgregent-specific endpoints under {@code /regent}, and the metrics. Thread-safe. */
 final class RegentApi {
 
-    static final String EVENTS = "/regent/events";
-    static final String TOPOLOGY = "/regent/topology";
     static final int EVENT_LISTENERS_MAX = 32;
 
     /** Any host may subscribe, so this is well below the server's connection limit, which health checks share. */
@@ -47,22 +42,20 @@ final class RegentApi {
 
     private final StatusBoard board;
     private final Postgres postgres;
-    private final Map<String, Supplier<Map<String, Object>>> reports;
+
     private final Supplier<List<Finding>> findings;
     private final Clock clock;
-    private final AccessControl access;
+
     private final Meters meters;
     private final LeaderChangeTimings leaderChanges;
     private final DecisionCounts decisions = new DecisionCounts();
     private final EventHub events;
     private final EventHub topology;
 
-    /** @param reports the JSON documents that other components supply, by path */
     RegentApi(
             NodeName name,
             StatusBoard board,
             Postgres postgres,
-            Map<String, Supplier<Map<String, Object>>> reports,
             Supplier<List<Finding>> findings,
             Clock clock,
             AccessControl access,
@@ -70,10 +63,10 @@ final class RegentApi {
             Function<Cycle, NodeStatus> status) {
         this.board = board;
         this.postgres = postgres;
-        this.reports = reports;
+
         this.findings = findings;
         this.clock = clock;
-        this.access = access;
+
         this.meters = meters;
         this.events = new EventHub(EVENT_LISTENERS_MAX, access::memberAddresses);
         this.topology = new EventHub(TOPOLOGY_LISTENERS_MAX, access::memberAddresses);
@@ -92,55 +85,13 @@ final class RegentApi {
         return topology;
     }
 
-    /** {@code /regent} reveals more than health checks do, so only local, member or authorized callers may read it. */
-    boolean isOpenTo(Caller caller) {
-        return refusal(caller).isEmpty();
-    }
-
-    Optional<Reply> refusal(Caller caller) {
-        return access.isLocalOrMember(caller.from()) ? Optional.empty() : access.refusal(caller);
-    }
-
-    Reply answer(String path, Caller caller, Supplier<NodeStatus> status) {
-        Optional<Reply> refusal = refusal(caller);
-        if (refusal.isPresent()) {
-            return path.equals(StatusPage.PATH) && refusal.get().status() == 403
-                    ? Reply.text(
-                            403,
-                            "Access is denied. To open the status page from another host, set restapi.authentication or add that"
-                                    + " host to restapi.allowlist. With restapi.verify_client, it also needs a client certificate.")
-                    : refusal.get();
-        }
-        Optional<Reply> file = StatusPage.file(path);
-        if (file.isPresent()) {
-            return file.get();
-        }
-        return switch (path) {
-            case "/regent" -> StatusPage.redirect();
-            case "/regent/explain" ->
-                Reply.json(
-                        200,
-                        ExplainJson.of(
-                                status.get(),
-                                board.last(),
-                                board.changes(),
-                                leaderChanges.last(),
-                                findings.get(),
-                                clock.monotonicNanos()));
-            case "/regent/decisions" -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
-            case "/regent/source" -> Reply.json(200, Map.of("source", source(status)));
-            default ->
-                reports.containsKey(path)
-                        ? Reply.json(200, reports.get(path).get())
-                        : Reply.text(
-                                404,
-                                "unknown path; use /regent/explain, /regent/decisions, /regent/source, "
-                                        + String.join(", ", new TreeSet<>(reports.keySet())) + " or " + EVENTS);
-        };
+    Map<String, Object> explain(NodeStatus status) {
+        return ExplainJson.of(
+                status, board.last(), board.changes(), leaderChanges.last(), findings.get(), clock.monotonicNanos());
     }
 
     /** Queries each server that standby_cluster names, so that an operator can check them before a promotion. */
-    private List<Map<String, Object>> source(Supplier<NodeStatus> status) {
+    List<Map<String, Object>> source(Supplier<NodeStatus> status) {
         return board.last().flatMap(cycle -> cycle.settings().standbyCluster()).flatMap(StandbyCluster::source).stream()
                 .flatMap(source -> source.addresses().stream().map(address -> {
                     Map<String, Object> json = new LinkedHashMap<>();

@@ -8,6 +8,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.config.RestConfig;
 import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.core.agent.LocalNode;
@@ -90,14 +92,16 @@ public final class RestApi {
     private final AccessControl access;
     private final ChangeApi changes;
     private final RegentApi regentApi;
+    private final Map<Route, Supplier<Map<String, Object>>> reports;
     private volatile ClusterView lastRead = ClusterView.UNKNOWN;
 
+    /** @param reports the JSON documents that other components supply */
     public RestApi(
             LocalNode local,
             StatusBoard board,
             Dcs dcs,
             Postgres postgres,
-            Map<String, Supplier<Map<String, Object>>> reports,
+            Map<Route, Supplier<Map<String, Object>>> reports,
             Supplier<List<Finding>> findings,
             Clock clock,
             HandoverApi handovers,
@@ -110,13 +114,13 @@ public final class RestApi {
                 local.name(),
                 board,
                 postgres,
-                reports,
                 findings,
                 clock,
                 access,
                 meters,
                 cycle -> status(Optional.of(cycle), cycle.node().postgres()));
         this.changes = new ChangeApi(access, handovers, configuration, operations);
+        this.reports = reports;
         this.local = local;
         this.board = board;
         this.dcs = dcs;
@@ -151,55 +155,90 @@ public final class RestApi {
         return regentApi;
     }
 
+    /** Returns the reply if the caller may not use the endpoint. */
+    Optional<Reply> refusal(Route route, Caller caller) {
+        return access.refusal(route, caller)
+                .map(refusal -> route == Route.PAGE && refusal.status() == 403
+                        ? Reply.text(
+                                403,
+                                "Access is denied. To open the status page from another host, set restapi.authentication or add that"
+                                        + " host to restapi.allowlist. With restapi.verify_client, it also needs a client certificate.")
+                        : refusal);
+    }
+
+    /** Answers a request that changes nothing. */
     Reply answer(String method, String path, Map<String, String> query, Caller caller) {
-        return switch (method) {
-            case "GET" -> get(path, query, caller);
-            // HEAD and OPTIONS are always treated as health checks, whatever the path.
-            case "HEAD", "OPTIONS" -> Reply.bare(HealthRules.status(path, query, status()));
-            default -> Reply.unsupported(method);
-        };
+        return Route.of(method, path)
+                .map(route -> refusal(route, caller)
+                        .orElseGet(() -> method.equals("GET")
+                                ? get(route, path, query)
+                                : Reply.bare(HealthRules.status(path, query, status()))))
+                .orElseGet(() -> Reply.unsupported(method));
     }
 
-    static String firstSegment(String path) {
-        return path.split("/", -1).length > 1 ? path.split("/", -1)[1] : "";
-    }
-
-    private Reply get(String path, Map<String, String> query, Caller caller) {
-        String first = firstSegment(path);
-        if (first.equals("liveness")) {
+    private Reply get(Route route, String path, Map<String, String> query) {
+        return switch (route) {
             // Use the status from the last HA cycle: the agent's liveness must not depend on a query that may hang.
-            PostgresView seen = board.last()
-                    .map(cycle -> cycle.node().postgres())
-                    .orElse(PostgresView.of(PostgresView.DataDir.EMPTY, PostgresView.Process.STOPPED));
-            return Reply.bare(HealthRules.liveness(status(board.last(), seen)));
-        }
-        if (first.equals("readiness")) {
-            return Reply.bare(HealthRules.readiness(query, status()));
-        }
-        return switch (first) {
-            case "patroni" ->
+            case LIVENESS ->
+                Reply.bare(HealthRules.liveness(status(
+                        board.last(),
+                        board.last()
+                                .map(cycle -> cycle.node().postgres())
+                                .orElse(PostgresView.of(PostgresView.DataDir.EMPTY, PostgresView.Process.STOPPED)))));
+            case READINESS -> Reply.bare(HealthRules.readiness(query, status()));
+            case STATUS ->
                 Reply.json(200, StatusJson.of(status(board.last(), postgres.getForElection()), LogBacklog.now()));
-            case "cluster" ->
+            case CLUSTER ->
                 cluster()
                         .map(view -> Reply.json(200, ClusterJson.of(view, local.scope())))
                         .orElseGet(RestApi::dcsUnavailable);
-            case "history" ->
+            case HISTORY ->
                 latest().map(view -> Reply.json(200, ClusterJson.history(view))).orElseGet(RestApi::dcsUnavailable);
-            case "config" -> latest().map(RestApi::config).orElseGet(RestApi::dcsUnavailable);
-            case "failsafe" ->
+            case CONFIG -> latest().map(RestApi::config).orElseGet(RestApi::dcsUnavailable);
+            case FAILSAFE_MEMBERS ->
                 latest().flatMap(ClusterView::failsafe)
                         .map(key -> key.value().apiUrls())
                         .filter(members -> !members.isEmpty())
                         .map(members -> Reply.json(200, members))
                         .orElseGet(() -> Reply.text(
                                 502, "the /failsafe key does not exist because failsafe_mode is not enabled"));
-            case "metrics" -> new Reply(200, "text/plain", regentApi.metrics(status()));
-            case "regent" -> regentApi.answer(path, caller, this::status);
-            default -> {
+            case METRICS -> new Reply(200, "text/plain", regentApi.metrics(status()));
+            case PAGE -> StatusPage.file(path).orElseThrow();
+            case PAGE_DATA, HEALTH, NODE_HEALTH, CAUSES, PARAMETERS, DRAIN ->
+                reports.containsKey(route) ? Reply.json(200, reports.get(route).get()) : unknown();
+            case EXPLAIN -> Reply.json(200, regentApi.explain(status()));
+            case DECISIONS -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
+            case SOURCE -> Reply.json(200, Map.of("source", regentApi.source(this::status)));
+            case UNKNOWN -> path.equals("/regent") ? StatusPage.redirect() : unknown();
+            case EVENTS,
+                    TOPOLOGY,
+                    SWITCHOVER,
+                    CANCEL_SWITCHOVER,
+                    FAILOVER,
+                    RESTART,
+                    CANCEL_RESTART,
+                    REINITIALIZE,
+                    RELOAD,
+                    PATCH_CONFIG,
+                    PUT_CONFIG,
+                    FAILSAFE,
+                    SIGTERM,
+                    CITUS,
+                    MPP -> throw new IllegalArgumentException(route + " is served by an EventHub or by ChangeApi");
+            case HEALTH_CHECK -> {
                 NodeStatus node = status();
                 yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, LogBacklog.now()));
             }
         };
+    }
+
+    private static Reply unknown() {
+        return Reply.text(
+                404,
+                Stream.of(Route.values())
+                        .map(route -> route.path)
+                        .filter(path -> path.matches("/regent/\\w.*"))
+                        .collect(Collectors.joining(", ", "unknown path; use one of ", "")));
     }
 
     private static Reply config(ClusterView cluster) {

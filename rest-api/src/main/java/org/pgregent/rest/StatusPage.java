@@ -23,7 +23,6 @@ import org.pgregent.rest.RestApi.Reply;
 public final class StatusPage {
 
     static final String PATH = "/regent/";
-    public static final String CLUSTER_PATH = PATH + "cluster";
 
     private static final int LEADER_CHANGES_MAX = 20;
 
@@ -45,9 +44,9 @@ public final class StatusPage {
 
     private StatusPage() {}
 
-    /** Returns whether the path belongs to the page. These paths need neither the DCS nor PostgreSQL. */
+    /** Returns whether the path belongs to the page.  */
     static boolean contains(String path) {
-        return FILES.containsKey(path) || path.equals(CLUSTER_PATH);
+        return FILES.containsKey(path);
     }
 
     /** The address is relative, so that it also works behind a proxy that adds a prefix. */
@@ -69,7 +68,7 @@ public final class StatusPage {
         });
     }
 
-    /** Returns the response to {@link #CLUSTER_PATH}. It uses the last HA cycle, so open pages put no load on the DCS. */
+    /** Returns the response to {@link Route#PAGE_DATA}. It uses the last HA cycle, so open pages put no load on the DCS. */
     public static Map<String, Object> cluster(LocalNode local, StatusBoard board, LeaderChangeCauses causes) {
         Optional<Cycle> cycle = board.last();
         ClusterView cluster = cycle.map(Cycle::cluster).or(board::cluster).orElse(ClusterView.UNKNOWN);

@@ -120,7 +120,7 @@ class RegentApiTest {
     @Test
     void theStatusPageIsClosedToOtherHosts() throws Exception {
         Caller stranger = new Caller(InetAddress.getByName("192.0.2.1"), Optional.empty(), false);
-        for (String path : List.of(StatusPage.PATH, StatusPage.PATH + "page.js", StatusPage.CLUSTER_PATH)) {
+        for (String path : List.of(StatusPage.PATH, StatusPage.PATH + "page.js", Route.PAGE_DATA.path)) {
             assertThat(api.answer("GET", path, Map.of(), stranger).status())
                     .as(path)
                     .isEqualTo(403);
@@ -130,7 +130,7 @@ class RegentApiTest {
     }
 
     private Socket listen() throws IOException {
-        return listen(RegentApi.EVENTS);
+        return listen(Route.EVENTS.path);
     }
 
     private Socket listen(String path) throws IOException {
@@ -182,7 +182,7 @@ class RegentApiTest {
 
     @Test
     void theTopologyStreamReportsAddressesAndTheLeader() throws Exception {
-        try (Socket socket = listen(RegentApi.TOPOLOGY);
+        try (Socket socket = listen(Route.TOPOLOGY.path);
                 BufferedReader events =
                         new BufferedReader(new InputStreamReader(socket.getInputStream(), StandardCharsets.UTF_8))) {
             assertThat(readUntil(events, "data: "))
@@ -199,10 +199,10 @@ class RegentApiTest {
         List<Socket> sockets = new ArrayList<>();
         try {
             for (int i = 1; i <= RegentApi.TOPOLOGY_LISTENERS_MAX; i++) {
-                sockets.add(listen(RegentApi.TOPOLOGY));
+                sockets.add(listen(Route.TOPOLOGY.path));
                 assertThat(sockets.get(i - 1).getInputStream().read()).isPositive();
             }
-            assertANewListenerDisplacesTheOldest(RegentApi.TOPOLOGY, sockets);
+            assertANewListenerDisplacesTheOldest(Route.TOPOLOGY.path, sockets);
             assertThat(get("/patroni")).contains("\"role\"");
         } finally {
             for (Socket socket : sockets) {
@@ -230,7 +230,7 @@ class RegentApiTest {
                 assertThat(sockets.get(i).getInputStream().read()).isPositive();
             }
             await(() -> api.regentApi().events().listeners() == RegentApi.EVENT_LISTENERS_MAX);
-            assertANewListenerDisplacesTheOldest(RegentApi.EVENTS, sockets);
+            assertANewListenerDisplacesTheOldest(Route.EVENTS.path, sockets);
             assertThat(get("/metrics")).contains("pgregent_event_listeners{scope=\"bench\",name=\"n0\"} 32\n");
         } finally {
             for (Socket socket : sockets) {

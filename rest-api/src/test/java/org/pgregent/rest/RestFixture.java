@@ -129,7 +129,7 @@ public final class RestFixture {
                 board,
                 dcs,
                 fakePostgres,
-                Map.of("/regent/drain", Map::of),
+                Map.of(Route.DRAIN, Map::of),
                 List::of,
                 clock,
                 HandoverApi.over(

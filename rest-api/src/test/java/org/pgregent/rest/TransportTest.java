@@ -184,7 +184,7 @@ class TransportTest {
                 socket.bind(new java.net.InetSocketAddress("127.0.0.77", 0));
                 socket.connect(balancer.getRemoteSocketAddress());
                 boolean stream = i < RegentApi.TOPOLOGY_LISTENERS_MAX;
-                String request = "GET " + (stream ? RegentApi.TOPOLOGY : "/metrics") + " HTTP/1.1\r\n\r\n";
+                String request = "GET " + (stream ? Route.TOPOLOGY.path : "/metrics") + " HTTP/1.1\r\n\r\n";
                 socket.getOutputStream().write(request.repeat(stream ? 1 : 20).getBytes(StandardCharsets.US_ASCII));
                 assertThat(socket.getInputStream().read()).isPositive();
             }

@@ -24,6 +24,7 @@ import java.util.concurrent.TimeoutException;
 import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.rest.client.BoundedBodySubscriber;
@@ -137,9 +138,7 @@ public final class HttpMemberApi implements MemberApi {
     }
 
     private static HttpClient client(SSLContext context) {
-        return HttpClient.newBuilder()
-                .version(HttpClient.Version.HTTP_1_1)
-                .followRedirects(HttpClient.Redirect.NEVER)
+        return HttpClients.builder()
                 .connectTimeout(CONNECT_TIMEOUT)
                 .sslContext(context)
                 .build();

@@ -41,6 +41,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 
 /**
@@ -66,8 +67,7 @@ final class ConsulHttp implements AutoCloseable {
     ConsulHttp(ConsulSettings settings) throws IOException {
         this.settings = settings;
         this.token = settings.token();
-        HttpClient.Builder builder =
-                HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).followRedirects(HttpClient.Redirect.NEVER);
+        HttpClient.Builder builder = HttpClients.builder();
         if (settings.tls().isPresent()) {
             builder.sslContext(ReloadingTls.of(settings.tls().get()).context());
         }

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Executor;
 import org.pgregent.dcs.spi.DcsRefusedException;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -64,10 +65,7 @@ final class HttpPages {
         if (server.needsAddress()) {
             throw new IOException("the JDK's HTTP client rejects the host name " + server.host());
         }
-        HttpClient.Builder builder = HttpClient.newBuilder()
-                .version(HttpClient.Version.HTTP_1_1)
-                .executor(executor)
-                .connectTimeout(timeout);
+        HttpClient.Builder builder = HttpClients.builder().executor(executor).connectTimeout(timeout);
         if (server.tls()) {
             builder.sslContext(tls.read().context());
         }

@@ -32,6 +32,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -94,12 +95,8 @@ final class ApiClient {
         this.client = newClient();
     }
 
-    /** Avoids HTTP/2, where all requests share one connection that the JDK keeps using even if it is dead. */
     private HttpClient newClient() {
-        return HttpClient.newBuilder()
-                .version(HttpClient.Version.HTTP_1_1)
-                .sslContext(access.tls())
-                .build();
+        return HttpClients.builder().sslContext(access.tls()).build();
     }
 
     /** Parses JSON; returns a missing node if the text is invalid. */

@@ -71,8 +71,8 @@ public record LogicalSlots(SortedMap<String, Logical> copied, SortedSet<String> 
     }
 
     /**
-     * Whether this node needs sync_replication_slots. A cascading standby cannot use it. It stays on while the standby
-     * has a synchronized slot, because only PostgreSQL can drop such a slot.
+     * Whether this node needs sync_replication_slots. A cascading standby cannot use that parameter. The parameter
+     * stays on while the standby has a synchronized slot, because only PostgreSQL can drop such a slot.
      */
     boolean areSynchronizedTo(ClusterView cluster, NodeView node) {
         return node.postgres().isReplica() && node.postgres().slots().stream().anyMatch(Slot::isSynced)

@@ -79,7 +79,14 @@ public final class WalSenders {
     }
 
     /**
-     * Polls until each process has reloaded the configuration. A process cannot sleep in its main loop with a SIGHUP pending. So it has reloaded if two queries show it in that loop, and /proc shows it asleep in between.
+     * Waits until each process has reloaded the configuration, which PostgreSQL does not report. A process cannot sleep in its main
+     * loop with a SIGHUP pending, so these observations prove the reload:
+     *
+     * <ol>
+     *   <li>A query shows the process in its main loop.
+     *   <li>/proc shows it asleep.
+     *   <li>Another query shows it still in that loop.
+     * </ol>
      */
     private static void awaitProcesses(Statement statement, String query, Deadline deadline)
             throws SQLException, PostgresException, InterruptedException {

@@ -28,6 +28,7 @@ import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.Peers;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.rest.status.SyncStatus;
@@ -56,9 +57,7 @@ public final class HttpPeers implements Peers {
      * receive a password. The password is therefore sent only with POST requests, which require it.
      */
     private static TlsClient tlsClient(TlsFiles tlsFiles) throws IOException {
-        HttpClient client = HttpClient.newBuilder()
-                .version(HttpClient.Version.HTTP_1_1)
-                .followRedirects(HttpClient.Redirect.NEVER)
+        HttpClient client = HttpClients.builder()
                 .sslContext(ReloadingTls.of(tlsFiles).context())
                 .build();
         return new TlsClient(tlsFiles, client);

@@ -40,6 +40,7 @@ import org.pgregent.rest.HandoverApi;
 import org.pgregent.rest.LeaderChangeCauses;
 import org.pgregent.rest.OperationsApi;
 import org.pgregent.rest.RestApi;
+import org.pgregent.rest.Route;
 import org.pgregent.rest.StatusPage;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
@@ -296,17 +297,17 @@ final class Wiring extends AbstractModule {
                 dcs,
                 postgres,
                 Map.of(
-                        Health.PATH,
+                        Route.HEALTH,
                         health::ofCluster,
-                        Health.NODE_PATH,
+                        Route.NODE_HEALTH,
                         health::ofNode,
-                        StatusPage.CLUSTER_PATH,
+                        Route.PAGE_DATA,
                         () -> StatusPage.cluster(local, agent.statusBoard(), causes),
-                        "/regent/drain",
+                        Route.DRAIN,
                         () -> DrainJson.of(clients, agent.statusBoard()),
-                        "/regent/history",
+                        Route.CAUSES,
                         () -> Map.of("timelines", causes.byTimeline()),
-                        "/regent/parameters",
+                        Route.PARAMETERS,
                         () -> Map.of("names", diagnostics.parameterNames())),
                 health::known,
                 clock,

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.Properties;
 import javax.net.ssl.SSLContext;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.dcs.spi.net.HttpClients;
 
 /** A REST and JDBC client for a {@link LocalCluster}. REST calls return empty if the agent does not answer. */
 public final class AgentClient {
@@ -28,12 +29,12 @@ public final class AgentClient {
     private final String scheme;
 
     public AgentClient(LocalCluster cluster) {
-        this(cluster, HttpClient.newBuilder(), "http");
+        this(cluster, HttpClients.builder(), "http");
     }
 
     /** Creates a client for agents that use HTTPS. */
     public AgentClient(LocalCluster cluster, SSLContext tls) {
-        this(cluster, HttpClient.newBuilder().sslContext(tls), "https");
+        this(cluster, HttpClients.builder().sslContext(tls), "https");
     }
 
     private AgentClient(LocalCluster cluster, HttpClient.Builder http, String scheme) {
