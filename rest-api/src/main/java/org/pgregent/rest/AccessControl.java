@@ -6,7 +6,6 @@ import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Base64;
-import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
@@ -49,10 +48,6 @@ final class AccessControl {
         this.cluster = cluster;
         this.configured = configured(rights, certificates);
         warnIfUnprotected(configured);
-    }
-
-    AccessControl(Supplier<Optional<ClusterView>> cluster, Optional<String> credentials, boolean allowAll) {
-        this(cluster, new AccessRules(credentials, allowAll, List.of(), false), ClientCertificates.NONE);
     }
 
     /** Applies new settings from the next request on. Resolves the host names in the allowlist. */

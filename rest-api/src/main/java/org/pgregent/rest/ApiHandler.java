@@ -140,9 +140,9 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             case HEALTH -> exchange.answerOn(health, () -> read(exchange));
             case STREAM ->
                 exchange.stream(
-                        route == Route.EVENTS
-                                ? api.regentApi().events()
-                                : api.regentApi().topology());
+                        route == Route.TOPOLOGY
+                                ? api.regentApi().topology()
+                                : api.regentApi().events());
             case CHANGE, FAILSAFE -> {
                 exchange.request.addIdleTimeoutListener(timeout -> false);
                 exchange.answerOn(route.lane == Route.Lane.CHANGE ? changes : failsafe, () -> change(exchange));

@@ -100,7 +100,8 @@ class AccessControlTest {
 
     @Test
     void reloadedAccessRulesApplyImmediately() throws IOException {
-        AccessControl access = new AccessControl(operations::read, Optional.empty(), false);
+        AccessControl access = new AccessControl(
+                operations::read, new AccessRules(Optional.empty(), false, List.of(), false), ClientCertificates.NONE);
         assertThat(checkAccess(access, "127.0.0.1", "", false)).isEqualTo("may");
         assertThat(checkAccess(access, STRANGER, "", false)).isEqualTo("403 Access is denied");
 

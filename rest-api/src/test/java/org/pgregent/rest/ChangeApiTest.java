@@ -13,6 +13,8 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.pgregent.config.RestConfig.AccessRules;
+import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailoverRequest;
@@ -42,7 +44,10 @@ class ChangeApiTest {
 
     private ChangeApi api(Optional<String> credentials, boolean allowAll) {
         return new ChangeApi(
-                new AccessControl(operations::read, credentials, allowAll),
+                new AccessControl(
+                        operations::read,
+                        new AccessRules(credentials, allowAll, List.of(), false),
+                        ClientCertificates.NONE),
                 new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
                 new OperationsApi(node));

@@ -10,8 +10,10 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.HandoverMemory;
 import org.pgregent.core.decide.Memory;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -50,7 +52,9 @@ public final class Cycles {
                 Optional.empty(),
                 false,
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
         Memory memory = Memory.startingAt(0).with(new HandoverMemory(Optional.empty(), handover, Optional.empty()));
         return new Cycle(
                 cluster,

@@ -11,10 +11,12 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decider;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Lsn;
@@ -100,7 +102,9 @@ final class FakeNodeOperations implements NodeOperations {
                 Optional.empty(),
                 false,
                 List.of(request),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
         ClusterView cluster = new ClusterView(
                 true,
                 nanos,

@@ -13,10 +13,12 @@ import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -56,7 +58,9 @@ class NodeStatusTest {
                 Optional.empty(),
                 false,
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
         ClusterView cluster = new ClusterView(
                 true,
                 SECOND,
@@ -85,11 +89,13 @@ class NodeStatusTest {
                 ME,
                 "/service/demo",
                 "postgres://127.0.0.1:5432/postgres",
+                Optional.empty(),
                 "http://127.0.0.1:8008/patroni",
                 Tags.NONE,
                 Optional.empty(),
                 Optional.empty(),
-                Duration.ofSeconds(20));
+                Duration.ofSeconds(20),
+                Map.of());
         return NodeStatus.of(local, Optional.of(cycle), node.postgres(), (1 + seconds) * SECOND, Instant.EPOCH, 0);
     }
 

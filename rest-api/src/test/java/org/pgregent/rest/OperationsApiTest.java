@@ -10,6 +10,8 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.pgregent.config.LogCapture;
+import org.pgregent.config.RestConfig.AccessRules;
+import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.MemoryDcs;
@@ -24,7 +26,10 @@ class OperationsApiTest {
     private String request(String method, String path, Optional<String> body) throws IOException, InterruptedException {
         FakeClusterOperations operations = new FakeClusterOperations("01-three-nodes-store.json");
         ChangeApi api = new ChangeApi(
-                new AccessControl(operations::read, Optional.empty(), false),
+                new AccessControl(
+                        operations::read,
+                        new AccessRules(Optional.empty(), false, List.of(), false),
+                        ClientCertificates.NONE),
                 new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(
                         new MemoryDcs(new MemoryDcsServer(System::nanoTime)),

@@ -109,11 +109,13 @@ public final class RestFixture {
                 new NodeName("n0"),
                 layout.base(),
                 "postgres://127.0.0.1:5432/postgres",
+                Optional.empty(),
                 "http://127.0.0.1:8008/patroni",
                 Tags.NONE,
                 Optional.empty(),
                 Optional.empty(),
-                Duration.ofSeconds(20));
+                Duration.ofSeconds(20),
+                Map.of());
         Postgres fakePostgres = (Postgres) Proxy.newProxyInstance(
                 Postgres.class.getClassLoader(), new Class<?>[] {Postgres.class}, (proxy, method, arguments) -> {
                     if (method.getName().equals("observe")) {

@@ -23,13 +23,16 @@ class RestReferenceTest {
             An *administrator* is a caller that passes [all configured checks](rest.md#access-control-for-modifying-requests). An
             *operator* is an administrator, the local host or a member. A *primary* is an administrator whose member key may have expired.
 
+            While an agent that has just started waits for the DCS, it serves only the status page, `/regent/health` and `POST /failsafe`, and
+            answers everything else with 503.
+
             | Endpoint | Caller | Meaning |
             | --- | --- | --- |
             %s
             ## Health checks
 
             A health check returns 200 if this node matches, and otherwise 503. `GET` also returns the body of `/patroni`; `HEAD` and
-            `OPTIONS` return none.
+            `OPTIONS` return none, and are health checks on any path, so use `GET` for `/liveness` and `/readiness`.
 
             | Path | Matches |
             | --- | --- |
@@ -53,7 +56,7 @@ class RestReferenceTest {
                 "200 while the HA loop runs, and 503 if it has stalled. It does not query PostgreSQL. Use it as a liveness probe.";
             case READINESS ->
                 "200 on the leader, and on a standby that streams and is within `?lag=` (default: `maximum_lag_on_failover`). With `mode=write`, received WAL counts instead of replayed WAL.";
-            case STATUS -> "This node's state, role, timeline and WAL positions, always with status 200.";
+            case STATUS -> "This node's state, role, timeline and WAL positions.";
             case CLUSTER -> "The members with their roles and lag, and any scheduled switchover.";
             case HISTORY -> "The timeline switches.";
             case CONFIG -> "The dynamic configuration.";

@@ -1,7 +1,5 @@
 package org.pgregent.core.agent;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
@@ -30,30 +28,6 @@ public record LocalNode(
         Optional<Map<String, Object>> cachedConfig,
         Duration shortestTtl,
         Map<String, Object> postgresql) {
-
-    public LocalNode(
-            String scope,
-            NodeName name,
-            String basePath,
-            String connUrl,
-            String apiUrl,
-            Tags tags,
-            Optional<Map<String, Object>> bootstrapConfig,
-            Optional<Map<String, Object>> cachedConfig,
-            Duration shortestTtl) {
-        this(
-                scope,
-                name,
-                basePath,
-                connUrl,
-                Optional.empty(),
-                apiUrl,
-                tags,
-                bootstrapConfig,
-                cachedConfig,
-                shortestTtl,
-                Map.of());
-    }
 
     /** Returns a copy with new tags and local overrides, the only reloadable settings that affect HA decisions. */
     LocalNode with(Tags newTags, Map<String, Object> newPostgresql) {
@@ -106,15 +80,6 @@ public record LocalNode(
     }
 
     public LocalNode {
-        requireNonNull(scope, "scope");
-        requireNonNull(name, "name");
-        requireNonNull(basePath, "basePath");
-        requireNonNull(connUrl, "connUrl");
-        requireNonNull(proxyUrl, "proxyUrl");
-        requireNonNull(apiUrl, "apiUrl");
-        requireNonNull(tags, "tags");
-        requireNonNull(bootstrapConfig, "bootstrapConfig");
-        requireNonNull(cachedConfig, "cachedConfig");
         postgresql = Map.copyOf(postgresql);
     }
 }

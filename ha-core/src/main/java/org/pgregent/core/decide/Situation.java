@@ -186,6 +186,11 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return WalEnd.of(postgres().wal().timeline(), postgres().wal().position());
     }
 
+    /** Whether something has happened, and less than {@code limit} ago. */
+    public boolean isRecent(Optional<Long> nanos, Duration limit) {
+        return nanos.filter(at -> now.since(at).compareTo(limit) < 0).isPresent();
+    }
+
     public boolean paused() {
         return settings.paused();
     }

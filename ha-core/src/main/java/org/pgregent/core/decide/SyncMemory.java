@@ -125,9 +125,7 @@ public record SyncMemory(
     }
 
     public boolean isNewPrimary(Situation s) {
-        return primarySince
-                .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
-                .isPresent();
+        return s.isRecent(primarySince, s.settings().loopWait());
     }
 
     public boolean has(StandbyNames value, Phase atLeast) {

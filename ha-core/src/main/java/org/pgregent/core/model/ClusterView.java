@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -59,7 +57,6 @@ public record ClusterView(
     public record LeaderView(NodeName name, Optional<String> leaseId, String version) {}
 
     public ClusterView {
-        requireNonNull(initialize, "initialize");
         members = List.copyOf(members);
     }
 

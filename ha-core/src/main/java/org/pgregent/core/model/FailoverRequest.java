@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Instant;
 import java.util.Optional;
 
@@ -21,12 +19,6 @@ public record FailoverRequest(
 
     public static final FailoverRequest NONE =
             new FailoverRequest(Optional.empty(), Optional.empty(), Optional.empty());
-
-    public FailoverRequest {
-        requireNonNull(leader, "leader");
-        requireNonNull(candidate, "candidate");
-        requireNonNull(scheduledAt, "scheduledAt");
-    }
 
     public FailoverRequest(Optional<String> leader, Optional<String> candidate, Optional<String> scheduledAt) {
         this(leader, candidate, scheduledAt, true, false);

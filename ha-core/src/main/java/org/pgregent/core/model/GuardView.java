@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Duration;
 import java.util.Optional;
 
@@ -15,11 +13,6 @@ import java.util.Optional;
 public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration killMargin, boolean watchdogFailed) {
 
     public static final GuardView ABSENT = new GuardView(false, Optional.empty());
-
-    public GuardView {
-        requireNonNull(deadlineNanos, "deadlineNanos");
-        requireNonNull(killMargin, "killMargin");
-    }
 
     public GuardView(boolean alive, Optional<Long> deadlineNanos) {
         this(alive, deadlineNanos, Duration.ZERO, false);

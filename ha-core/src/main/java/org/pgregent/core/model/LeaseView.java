@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.util.Optional;
 
 /**
@@ -21,13 +19,6 @@ public record LeaseView(
 
     public static final LeaseView NONE =
             new LeaseView(Optional.empty(), Optional.empty(), Optional.empty(), false, Optional.empty());
-
-    public LeaseView {
-        requireNonNull(id, "id");
-        requireNonNull(times, "times");
-        requireNonNull(renewedNanos, "renewedNanos");
-        requireNonNull(error, "error");
-    }
 
     public LeaseView(
             Optional<String> id,

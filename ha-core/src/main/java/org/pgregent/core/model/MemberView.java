@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.net.URI;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -31,10 +29,7 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     public static final String DRAINED_FOR = "drained for ";
 
     public MemberView {
-        requireNonNull(name, "name");
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
-        requireNonNull(leaseId, "leaseId");
-        requireNonNull(version, "version");
     }
 
     public Optional<String> connUrl() {

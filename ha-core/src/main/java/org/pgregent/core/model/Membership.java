@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.util.Optional;
 
 /**
@@ -14,9 +12,4 @@ import java.util.Optional;
 public record Membership(Optional<SystemId> here, Optional<SystemId> elsewhere, boolean copied) {
 
     public static final Membership NONE = new Membership(Optional.empty(), Optional.empty(), false);
-
-    public Membership {
-        requireNonNull(here, "here");
-        requireNonNull(elsewhere, "elsewhere");
-    }
 }

@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.util.List;
 import java.util.Optional;
 
@@ -40,49 +38,7 @@ public record NodeView(
     }
 
     public NodeView {
-        requireNonNull(name, "name");
-        requireNonNull(tags, "tags");
-        requireNonNull(bootstrap, "bootstrap");
-        requireNonNull(postgres, "postgres");
-        requireNonNull(lease, "lease");
-        requireNonNull(guard, "guard");
-        requireNonNull(task, "task");
-        requireNonNull(peers, "peers");
-        requireNonNull(claim, "claim");
-        requireNonNull(membership, "membership");
         requests = List.copyOf(requests);
-    }
-
-    public NodeView(
-            NodeName name,
-            Tags tags,
-            Bootstrap bootstrap,
-            PostgresView postgres,
-            LeaseView lease,
-            GuardView guard,
-            Optional<TaskView> task,
-            PeerAnswers peers,
-            boolean promotionRequested,
-            Optional<String> claim,
-            boolean shutdownRequested,
-            List<NodeRequest.Submitted> requests,
-            Membership membership) {
-        this(
-                name,
-                tags,
-                bootstrap,
-                postgres,
-                lease,
-                guard,
-                task,
-                peers,
-                promotionRequested,
-                claim,
-                shutdownRequested,
-                requests,
-                membership,
-                FailsafeView.NONE,
-                ClientsView.NONE);
     }
 
     public NodeView with(Tags otherTags, PostgresView otherPostgres) {

@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -15,7 +13,6 @@ public record PeerAnswers(Optional<Long> queriedNanos, boolean pending, List<Pee
     public static final PeerAnswers NONE = new PeerAnswers(Optional.empty(), false, List.of());
 
     public PeerAnswers {
-        requireNonNull(queriedNanos, "queriedNanos");
         answers = List.copyOf(answers);
     }
 

@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Instant;
 import java.util.List;
 import java.util.Map;
@@ -326,10 +324,6 @@ public record PostgresView(
     public record PendingRestart(String oldValue, String newValue) {}
 
     public PostgresView {
-        requireNonNull(dataDir, "dataDir");
-        requireNonNull(process, "process");
-        requireNonNull(role, "role");
-        requireNonNull(wal, "wal");
         replicas = List.copyOf(replicas);
         slots = List.copyOf(slots);
         history = List.copyOf(history);

@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashMap;
@@ -15,7 +13,6 @@ public record RestartRequest(Map<String, Object> fields) {
     public static final RestartRequest ANY = new RestartRequest(Map.of());
 
     public RestartRequest {
-        requireNonNull(fields, "fields");
         fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
     }
 

@@ -1,7 +1,5 @@
 package org.pgregent.core.model;
 
-import static java.util.Objects.requireNonNull;
-
 import java.util.Optional;
 
 /** The running background task, or the outcome of the last one. A node runs at most one task at a time. */
@@ -26,11 +24,6 @@ public record TaskView(
         DIVERGED,
         /** The check was inconclusive. The task's failure message gives the reason. */
         UNKNOWN
-    }
-
-    public TaskView {
-        requireNonNull(kind, "kind");
-        requireNonNull(phase, "phase");
     }
 
     public boolean isRunning() {

@@ -146,11 +146,7 @@ final class Drain {
         // A long election may be waiting for this node, whose agent can be started again only after it has exited.
         boolean mayGetPrimary = s.anotherLeads()
                 || s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning())
-                        && s.memory()
-                                .dcs()
-                                .leaderlessSince()
-                                .filter(at -> s.now().since(at).compareTo(ELECTION_TIME) < 0)
-                                .isPresent();
+                        && s.isRecent(s.memory().dcs().leaderlessSince(), ELECTION_TIME);
         return s.node()
                 .clients()
                 .poolers()

@@ -110,11 +110,7 @@ final class Election {
             return s.waitBecause("not racing for leadership: " + RequiredWatchdog.UNUSABLE, SOON);
         }
         if (!s.node().guard().alive()) {
-            return s.memory()
-                            .fencing()
-                            .guardTried()
-                            .map(t -> s.now().since(t).compareTo(SOON) < 0)
-                            .orElse(false)
+            return s.isRecent(s.memory().fencing().guardTried(), SOON)
                     ? s.waitBecause("not racing for leadership: the guard is not running", SOON)
                     : s.then(
                             new Action.RestartGuard(false),

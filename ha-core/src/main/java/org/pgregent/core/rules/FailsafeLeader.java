@@ -35,10 +35,8 @@ final class FailsafeLeader {
         // its DCS lease. A newly listed member would have made no such promise.
         boolean byLease = s.failsafe().outage().isEmpty() && (s.paused() || s.guardCovers() || !s.needsGuard());
         // Limit retries, so that a write that keeps failing does not starve the later rules.
-        boolean justTried = key.triedNanos()
-                .map(at ->
-                        s.now().since(at).compareTo(s.settings().retryTimeout().plus(SOON)) < 0)
-                .orElse(false);
+        boolean justTried =
+                s.isRecent(key.triedNanos(), s.settings().retryTimeout().plus(SOON));
         boolean mayWrite = s.isInLeadersRole() || restartsWithUnlistedMember(s);
         if (!s.iLead() || !mayWrite || key.version().isEmpty() || !byLease || justTried) {
             return Optional.empty();
@@ -85,11 +83,7 @@ final class FailsafeLeader {
     private static FailsafeMap wanted(Situation s) {
         // Keep all members in /failsafe for one cycle after a DCS outage: they may not have registered again yet.
         Duration oneCycle = s.settings().loopWait().plus(s.settings().retryTimeout());
-        boolean dcsJustRecovered = s.memory()
-                .dcs()
-                .backNanos()
-                .map(back -> s.now().since(back).compareTo(oneCycle) < 0)
-                .orElse(false);
+        boolean dcsJustRecovered = s.isRecent(s.memory().dcs().backNanos(), oneCycle);
         SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
         // Also keep all members in /failsafe while the primary is down, because any of them may have to take over, and
         // while a delayed write could still add one of them to /sync.

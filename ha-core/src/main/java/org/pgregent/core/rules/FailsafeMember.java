@@ -47,12 +47,8 @@ final class FailsafeMember {
     private static Optional<Decision> queryPrimary(Situation s, String why) {
         List<NodeName> others = Race.others(s);
         boolean isMember = s.node().failsafe().acceptances().stream().anyMatch(a -> others.contains(a.primary()));
-        boolean justQueried = s.node().peers().pending()
-                || s.node()
-                        .peers()
-                        .queriedNanos()
-                        .map(at -> s.now().since(at).compareTo(SOON) < 0)
-                        .orElse(false);
+        boolean justQueried =
+                s.node().peers().pending() || s.isRecent(s.node().peers().queriedNanos(), SOON);
         return isMember && !justQueried ? s.then(new Action.ProbeMembers(others), why) : Optional.empty();
     }
 

@@ -256,11 +256,8 @@ final class Fencing {
      * agent connects to it.
      */
     static Optional<Decision> ensureGuard(Situation s) {
-        boolean justTried = s.memory()
-                .fencing()
-                .guardTried()
-                .map(t -> s.now().since(t).compareTo(s.settings().loopWait()) < 0)
-                .orElse(false);
+        boolean justTried =
+                s.isRecent(s.memory().fencing().guardTried(), s.settings().loopWait());
         if (s.node().guard().alive() || justTried) {
             return Optional.empty();
         }

@@ -163,10 +163,9 @@ final class Handover {
                 .task()
                 .filter(task -> s.isInPhase(Phase.CHECKPOINT) && task.kind() == TaskKind.CHECKPOINT)
                 .flatMap(TaskView::endedNanos);
-        return checkpointed
-                .or(() -> s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos))
-                .filter(since -> s.now().since(since).compareTo(Successor.RECONNECT_TIME) < 0)
-                .isPresent();
+        return s.isRecent(
+                checkpointed.or(() -> s.memory().handover().request().map(HandoverMemory.SeenRequest::sinceNanos)),
+                Successor.RECONNECT_TIME);
     }
 
     private static Optional<Decision> scheduled(Situation s, FailoverRequest request, String version) {

@@ -61,12 +61,12 @@ final class Housekeeping {
                 || s.backingOff(TaskKind.FETCH_SLOTS)) {
             return Optional.empty();
         }
-        boolean fetched = s.node()
-                .task()
-                .filter(task -> task.kind() == TaskKind.FETCH_SLOTS && task.phase() == TaskView.Phase.DONE)
-                .flatMap(TaskView::endedNanos)
-                .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
-                .isPresent();
+        boolean fetched = s.isRecent(
+                s.node()
+                        .task()
+                        .filter(task -> task.kind() == TaskKind.FETCH_SLOTS && task.phase() == TaskView.Phase.DONE)
+                        .flatMap(TaskView::endedNanos),
+                s.settings().ttl());
         String what = frozen.isEmpty()
                 ? "Copying logical slots %s from the primary".formatted(missing)
                 : "removing the failover slots %s, which PostgreSQL cannot synchronize from a standby"

@@ -200,12 +200,12 @@ final class Promotion {
                 .orElse(true);
         // If the agent cannot connect to PostgreSQL, the checkpoint task finishes without running CHECKPOINT. So repeat
         // the task at most once per ttl, not in every HA cycle.
-        boolean justTried = s.node()
-                .task()
-                .filter(t -> t.kind() == TaskKind.CHECKPOINT && t.phase() == TaskView.Phase.DONE)
-                .flatMap(TaskView::endedNanos)
-                .filter(at -> s.now().since(at).compareTo(s.settings().ttl()) < 0)
-                .isPresent();
+        boolean justTried = s.isRecent(
+                s.node()
+                        .task()
+                        .filter(t -> t.kind() == TaskKind.CHECKPOINT && t.phase() == TaskView.Phase.DONE)
+                        .flatMap(TaskView::endedNanos),
+                s.settings().ttl());
         if (!checkpointed && !justTried && !s.busy()) {
             return s.attemptOrSkip(
                     new Action.Checkpoint(),

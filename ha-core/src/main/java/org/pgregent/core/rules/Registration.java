@@ -175,9 +175,7 @@ final class Registration {
         Optional<TaskView> probe = s.node()
                 .task()
                 .filter(t -> t.kind() == TaskKind.PROBE_UPSTREAM)
-                .filter(t -> t.endedNanos()
-                        .map(end -> s.now().since(end).compareTo(s.settings().loopWait()) < 0)
-                        .orElse(false));
+                .filter(t -> s.isRecent(t.endedNanos(), s.settings().loopWait()));
         if (probe.isEmpty()) {
             return s.start(
                     new Action.ProbeUpstream(upstream.get()),

@@ -164,12 +164,7 @@ final class Restarts {
     /** Returns whether to delay this standby's restart, so that a node with less WAL cannot win the election. */
     private static boolean isNeededInElection(Situation s) {
         Duration electionTime = s.settings().ttl().plus(s.settings().primaryRaceBackoff());
-        return s.postgres().isReplica()
-                && s.memory()
-                        .dcs()
-                        .leaderlessSince()
-                        .filter(at -> s.now().since(at).compareTo(electionTime) < 0)
-                        .isPresent();
+        return s.postgres().isReplica() && s.isRecent(s.memory().dcs().leaderlessSince(), electionTime);
     }
 
     private static Optional<Decision> advance(Situation s, Restarting restart, boolean checkpointed) {

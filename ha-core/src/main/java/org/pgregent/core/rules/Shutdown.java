@@ -90,7 +90,6 @@ final class Shutdown {
             return s.thenSoon(waiting, StopSteps.entering(s, PURPOSE, Phase.CONFIRM), StopSteps.SOON);
         }
         boolean withinTimeout = s.plannedStop()
-                .filter(stop -> !stop.phase().isBefore(Phase.STOP))
                 .map(h -> s.now().since(h.sinceNanos()).compareTo(Successor.CONFIRM_TIMEOUT) <= 0)
                 .orElse(false);
         return withinTimeout && s.leaseHasTime()

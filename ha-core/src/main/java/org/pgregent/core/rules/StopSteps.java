@@ -57,14 +57,16 @@ final class StopSteps {
     static Optional<Decision> advance(Situation s, Order order, Optional<Phase> reached) {
         Optional<Decision> step =
                 switch (reached.orElse(Phase.CONNECT)) {
-                    case CONNECT -> checkpoint(s, order).or(() -> drain(s, order));
+                    // A rollback is not seen to end if the primary rejects the agent. The next stop then begins here
+                    // too.
+                    case CONNECT, TAKE_BACK -> checkpoint(s, order).or(() -> drain(s, order));
                     case CHECKPOINT ->
                         (order.purpose().checkpoint() == Purpose.Checkpoint.ONLY_FOR_A_DRAIN
                                         ? checkpoint(s, order)
                                         : Optional.<Decision>empty())
                                 .or(() -> drain(s, order));
                     case DRAIN -> drain(s, order);
-                    case STOP, CONFIRM, TAKE_BACK -> Optional.empty();
+                    case STOP, CONFIRM -> Optional.empty();
                 };
         return step.or(order.stop());
     }
@@ -93,12 +95,9 @@ final class StopSteps {
                     yield last.filter(task -> s.now().since(task.startedNanos()).compareTo(CHECKPOINT_TIMEOUT) < 0)
                             .flatMap(task -> s.waitBecause(why, RunningTask.SOON));
                 }
-                yield last.flatMap(TaskView::endedNanos)
-                                .filter(at -> s.now()
-                                                .since(at)
-                                                .compareTo(s.settings().ttl().multipliedBy(2))
-                                        < 0)
-                                .isPresent()
+                yield s.isRecent(
+                                last.flatMap(TaskView::endedNanos),
+                                s.settings().ttl().multipliedBy(2))
                         ? Optional.empty()
                         : start.get();
             }

@@ -75,11 +75,7 @@ final class Successor {
     }
 
     static boolean wereJustQueried(Situation s) {
-        return s.node()
-                .peers()
-                .queriedNanos()
-                .map(t -> s.now().since(t).compareTo(QUERY_INTERVAL) < 0)
-                .orElse(false);
+        return s.isRecent(s.node().peers().queriedNanos(), QUERY_INTERVAL);
     }
 
     static Optional<String> checkCandidate(Situation s, PeerAnswer peer) {

@@ -217,11 +217,7 @@ final class SyncLeader {
     /** After a restart of the primary, a standby needs some time to reconnect, and an HA cycle to report that. */
     private static boolean mayBeReconnecting(Situation s, SyncView sync, String standby) {
         Duration limit = Successor.RECONNECT_TIME.plus(s.settings().loopWait());
-        return s.memory()
-                        .sync()
-                        .primarySince()
-                        .filter(at -> s.now().since(at).compareTo(limit) < 0)
-                        .isPresent()
+        return s.isRecent(s.memory().sync().primarySince(), limit)
                 && s.cluster().members().stream()
                         .anyMatch(m -> m.name().value().equals(standby) && m.isRunning() && sync.isVoter(m.name()));
     }
@@ -241,10 +237,10 @@ final class SyncLeader {
                     .map(SyncState.Sender::pid)
                     .toList();
             // Terminate these WAL senders at most once per loop_wait, so that reconnects cannot block other rules.
-            boolean justTerminated = Optional.ofNullable(
-                            s.memory().sync().misused().get(member.name().value()))
-                    .filter(at -> s.now().since(at).compareTo(s.settings().loopWait()) < 0)
-                    .isPresent();
+            boolean justTerminated = s.isRecent(
+                    Optional.ofNullable(
+                            s.memory().sync().misused().get(member.name().value())),
+                    s.settings().loopWait());
             if (!pids.isEmpty() && !justTerminated) {
                 return s.start(
                         new Action.TerminateSenders(pids),

@@ -27,12 +27,8 @@ final class SyncStandby {
             return Optional.empty();
         }
         if (memory.goal().isEmpty()) {
-            boolean justQueried = s.node().peers().pending()
-                    || s.node()
-                            .peers()
-                            .queriedNanos()
-                            .filter(at -> s.now().since(at).compareTo(PeerAnswers.MAX_AGE) < 0)
-                            .isPresent();
+            boolean justQueried =
+                    s.node().peers().pending() || s.isRecent(s.node().peers().queriedNanos(), PeerAnswers.MAX_AGE);
             return justQueried
                     ? Optional.empty()
                     : s.then(

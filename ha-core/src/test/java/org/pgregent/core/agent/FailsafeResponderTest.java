@@ -11,7 +11,9 @@ import java.util.TreeMap;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -52,7 +54,9 @@ class FailsafeResponderTest {
                 Optional.empty(),
                 false,
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
         responder.updateState(
                 new ClusterLayout("/c").parse(snapshot, 0), n2, Settings.from(new DynamicConfig(Map.of()), TTL), false);
 

@@ -8,6 +8,8 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
+import org.pgregent.core.model.ClientsView;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -56,7 +58,9 @@ class MemberFieldsTest {
                 Optional.empty(),
                 false,
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
     }
 
     private static MemberFields fields(Optional<String> proxyUrl) {

@@ -10,10 +10,12 @@ import java.util.Optional;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.pgregent.core.model.Callback;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -136,7 +138,9 @@ class CallbackStateTest {
                 Optional.empty(),
                 observed.endsWith("."),
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
     }
 
     private static PostgresView postgres(String observed) {

@@ -372,10 +372,12 @@ final class SimNode {
                 name,
                 basePath,
                 "postgres://" + name + ":5432/postgres",
+                Optional.empty(),
                 "http://" + name + ":8008/patroni",
                 tags(),
                 Optional.of(dynamic),
                 agentStarts > 1 ? Optional.of(dynamic) : Optional.empty(),
-                cluster.setup().shortestTtl());
+                cluster.setup().shortestTtl(),
+                Map.of());
     }
 }

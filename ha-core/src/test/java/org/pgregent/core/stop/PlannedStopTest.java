@@ -23,8 +23,8 @@ class PlannedStopTest {
 
             This page is generated from the tables in `core/stop` by `bin/dev/write-reference`; do not edit it.
 
-            The leader stops a healthy primary for one of these purposes. It keeps the leader key until a successor has all WAL, so a stop
-            can be rolled back ([ADR 12](adr/0012-switchover.md)).
+            The leader stops a healthy primary for one of these purposes. A switchover keeps the leader key until a successor has all
+            WAL, so it can be rolled back ([ADR 12](adr/0012-switchover.md)).
 
             | Purpose | Checkpoint first | If clients do not [drain](pgbouncer.md) in time | Attempts to stop, of one minute each |
             | --- | --- | --- | --- |
@@ -58,9 +58,12 @@ class PlannedStopTest {
             | `ROLL_BACK` | The request is deleted, and PostgreSQL starts as primary again. |
             | `ABANDON` | The stop is forgotten. A primary that still runs and leads resumes its clients. |
 
-            `PAUSE` does not interrupt a request that names its candidate. An agent that shuts down never rolls back: without a successor,
-            it exits and lets its lease expire. If the agent is killed, the guard stops PostgreSQL when the lease ends, and the other agents
-            end the drain by their own timers.
+            * `PAUSE` does not interrupt a request that names its candidate. In a paused cluster, a failover that crashes is rolled back, and an
+              agent that is stopped exits at once, leaving PostgreSQL and the keys as they are.
+            * With `primary_stop_timeout`, a crash releases the key instead of rolling back, if the synchronous standbys have all commits.
+            * An agent that shuts down never rolls back. If no member has all WAL, it exits and lets its lease expire, unless there is no
+              candidate at all or, in asynchronous mode, one is within `maximum_lag_on_failover`.
+            * If the agent is killed, the guard stops PostgreSQL before the lease ends, and the other agents end the drain by their own timers.
             """;
 
     private static String words(Enum<?> constant) {

@@ -12,8 +12,10 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.config.LogCapture;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.decide.Action;
+import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.FailsafeView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -65,11 +67,13 @@ class LostRaceTest {
                 new NodeName("n1"),
                 layout.base(),
                 "postgres://n1:5432/postgres",
+                Optional.empty(),
                 "http://n1:8008/patroni",
                 Tags.NONE,
                 Optional.empty(),
                 Optional.empty(),
-                Duration.ofSeconds(20));
+                Duration.ofSeconds(20),
+                Map.of());
         Failsafe noAcceptances = (Failsafe) Proxy.newProxyInstance(
                 Failsafe.class.getClassLoader(),
                 new Class<?>[] {Failsafe.class},
@@ -106,7 +110,9 @@ class LostRaceTest {
                 Optional.empty(),
                 false,
                 List.of(),
-                Membership.NONE);
+                Membership.NONE,
+                FailsafeView.NONE,
+                ClientsView.NONE);
         try (LogCapture log = new LogCapture()) {
             assertThat(executor.run(
                             new Action.AcquireLeadership(),

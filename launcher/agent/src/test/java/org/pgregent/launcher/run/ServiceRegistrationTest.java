@@ -76,11 +76,13 @@ class ServiceRegistrationTest {
                 new NodeName("n1"),
                 "/service/" + scope,
                 "postgres://" + host + ":5432/postgres",
+                Optional.empty(),
                 "https://" + host + ":8008/patroni",
                 new Tags(Map.of()),
                 Optional.empty(),
                 Optional.empty(),
-                TTL);
+                TTL,
+                Map.of());
         return new ServiceRegistration(local, Optional.of(registry));
     }
 
@@ -231,11 +233,13 @@ class ServiceRegistrationTest {
                         new NodeName("n1"),
                         "/service/b",
                         "postgres://h:1/p",
+                        Optional.empty(),
                         "http://h:2/patroni",
                         new Tags(Map.of()),
                         Optional.empty(),
                         Optional.empty(),
-                        TTL),
+                        TTL,
+                        Map.of()),
                 Optional.empty())) {
             none.onCycle(null);
         }
