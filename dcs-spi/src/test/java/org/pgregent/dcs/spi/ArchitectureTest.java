@@ -11,13 +11,14 @@ import org.junit.jupiter.api.Test;
 class ArchitectureTest {
 
     @Test
-    void theSpiDependsOnlyOnJavaBase() {
+    void theSpiDependsOnlyOnJavaBaseAndTheHttpClient() {
         classes()
                 .should(onlyDependOnClassesThat(resideInAnyPackage(
                         "", // The empty package name matches primitive types and their arrays.
                         "java.io",
                         "java.lang..",
                         "java.net",
+                        "java.net.http",
                         "java.nio..",
                         "java.security..",
                         "java.time..",

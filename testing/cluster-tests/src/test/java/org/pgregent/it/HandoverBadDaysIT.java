@@ -308,7 +308,7 @@ class HandoverBadDaysIT {
     }
 
     @Test
-    void aFailoverDuringCrashRecoveryIsRefusedIfTheCandidateLacksSynchronousCommits() throws Exception {
+    void aFailoverDuringCrashRecoveryGoesToTheStandbyThatHasTheSynchronousCommits() throws Exception {
         try (ClusterHarness harness = SyncSteps.inMode(
                         ClusterHarness.create("lacks-commits", 3, ClusterHarness.LONG_TTL), "on")
                 .withDynamic("maximum_lag_on_failover", 1 << 30)
@@ -320,8 +320,9 @@ class HandoverBadDaysIT {
             SyncSteps.awaitWrites(harness);
             crashIntoEndlessRecovery(harness, primary);
 
-            assertThat(failOver(harness, primary, behind)).startsWith("503").contains("all synchronous commits");
-            assertThat(failOver(harness, primary, synchronous)).startsWith("200");
+            assertThat(failOver(harness, primary, behind))
+                    .startsWith("200")
+                    .contains("instead of", "may have lacked acknowledged commits");
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(synchronous);
         }
     }
@@ -437,15 +438,16 @@ class HandoverBadDaysIT {
 
     /** PostgreSQL ignores every reload while postgresql.auto.conf has a syntax error. */
     @Test
-    void aSwitchoverInStrictModeIsReversedIfTheCandidateCannotReload() throws Exception {
+    void aSwitchoverInStrictModeIsRefusedIfTheCandidateCannotReload() throws Exception {
         try (ClusterHarness harness =
                 SyncSteps.inMode(pair("cannot-reload"), "strict").started()) {
             DemoNode primary = startWritersAndGetPrimary(harness);
             DemoNode standby = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
             breakAutoConf(standby);
 
-            switchOver(primary, standby);
-            harness.awaitInLog(standby, "released the leader key: setting synchronous_standby_names");
+            assertThat(switchOver(primary, standby))
+                    .startsWith("412")
+                    .contains("unable to load its configuration files");
 
             assertThat(SyncSteps.assertNoRowIsLost(harness)).isEqualTo(primary);
         }
