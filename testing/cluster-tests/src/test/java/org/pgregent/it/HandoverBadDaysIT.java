@@ -445,7 +445,8 @@ class HandoverBadDaysIT {
             DemoNode standby = SyncSteps.awaitVoters(harness, "/sync", 1).get(0);
             breakAutoConf(standby);
 
-            assertThat(switchOver(primary, standby))
+            String body = SwitchoverIT.switchoverBody(primary, standby);
+            assertThat(SwitchoverIT.request(primary, "POST", "/switchover", body))
                     .startsWith("412")
                     .contains("unable to load its configuration files");
 
