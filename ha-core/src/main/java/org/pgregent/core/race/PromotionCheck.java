@@ -116,6 +116,7 @@ public final class PromotionCheck {
                 Eligibility.checkFloor(candidate, s.cluster(), s.settings()).isPresent();
         return s.node().peers().answers().stream()
                 .filter(answer -> Race.others(s).contains(answer.name()) && !answer.writable())
+                .filter(answer -> belowFloor || !wasPromotedWithoutElection(s, answer, candidate))
                 .map(Candidate::of)
                 .filter(other -> Eligibility.checkPromotable(other).isEmpty()
                         && other.walEnd()
@@ -128,6 +129,16 @@ public final class PromotionCheck {
                 .reduce((one, other) ->
                         other.walEnd().orElseThrow().isAheadOf(one.walEnd().orElseThrow()) ? other : one)
                 .map(Candidate::name);
+    }
+
+    /** A standby that was promoted with pg_ctl has a later timeline, but may have left the cluster's before the last commits. */
+    private static boolean wasPromotedWithoutElection(Situation s, PeerAnswer other, Candidate candidate) {
+        Timeline recorded = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
+        return s.sync().filter(key -> key.isLeader(other.name())).isEmpty()
+                && other.timeline()
+                        .filter(recorded::isBefore)
+                        .filter(candidate.walEnd().orElseThrow().timeline()::isBefore)
+                        .isPresent();
     }
 
     /**

@@ -153,6 +153,8 @@ class FailsafeTest {
             replicas.forEach(SimNode::crashMachine);
             run(40);
             leadWithoutTheKey();
+            // A primary that answers would prevent the election by itself.
+            replicas.forEach(replica -> cut(leader, replica.index(), 1000));
             replicas.forEach(SimNode::startAgent);
             run(50);
             cluster.operator().failsafeMode(false);

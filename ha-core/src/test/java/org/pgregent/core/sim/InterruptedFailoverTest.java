@@ -56,7 +56,10 @@ class InterruptedFailoverTest {
         leader.postgres().kill("crashed");
         runFor(60);
 
-        assertThat(cluster.primary()).isEmpty();
+        assertThat(cluster.primary())
+                .as("the synchronous standby replaces the candidate")
+                .get()
+                .isNotIn(behind, leader);
     }
 
     private void runFor(long seconds) {

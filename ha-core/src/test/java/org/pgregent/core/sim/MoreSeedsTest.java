@@ -24,7 +24,37 @@ class MoreSeedsTest {
         Set<String> decided = new TreeSet<>(rulesWhenTheGuardMissesARenewal());
         decided.addAll(SimulationTest.assertPasses(SimulationTest.SEEDS + 1, SEEDS - SimulationTest.SEEDS));
         decided.addAll(SimulationTest.rulesOfTheFirstSeeds());
+        decided.addAll(rulesWhenARunningPrimaryGoesBack());
         assertEveryRuleDecided(decided);
+    }
+
+    /** After a random restore, the agent starts PostgreSQL. Here it finds the restored primary running. */
+    private static Set<String> rulesWhenARunningPrimaryGoesBack() {
+        SimCluster cluster =
+                new SimCluster(Setup.quiet(1, "off,no-failsafe", 30, 10, 10, 0), RealAgent::new, Mutant.NONE, false);
+        try {
+            cluster.begin();
+            cluster.scheduler().runUntil(60 * SECOND);
+            SimNode leader = cluster.primary().orElseThrow();
+            PgServer primary = leader.postgres();
+            Branch.Point earlier = primary.wal;
+            primary.wal = new Branch.Point(earlier.branch(), earlier.lsn() + 4_000_000);
+            cluster.scheduler().runUntil(120 * SECOND);
+
+            leader.crashAgent();
+            primary.wal = earlier;
+            leader.startAgent();
+            cluster.scheduler().runUntil(124 * SECOND);
+            assertThat(primary.acceptsWrites()).isFalse();
+            return cluster.rulesThatDecided();
+        } finally {
+            cluster.scheduler().close();
+        }
+    }
+
+    @Test
+    void aRunningPrimaryThatGoesBackIsStopped() {
+        assertThat(rulesWhenARunningPrimaryGoesBack()).anyMatch(rule -> rule.contains("has lost WAL"));
     }
 
     /** The guard misses a deadline just before a DCS outage. Random faults produce this too rarely for 600 seeds. */
