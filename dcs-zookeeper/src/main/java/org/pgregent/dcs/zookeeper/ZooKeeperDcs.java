@@ -143,9 +143,12 @@ public final class ZooKeeperDcs implements Dcs {
                     throw sessionTooShort(negotiatedTtl, ttl);
                 }
                 session.heartbeat().recordRenewal();
-                // A session that connected during this call is alive. Verify an older session with a write.
+                // Connecting has touched the session, so a new connection needs only the write, which
+                // LeaseAwareDatabase relies on.
                 if (session.connectedSinceNanos() - before < 0) {
                     confirm(session, deadline);
+                } else {
+                    commit(session, deadline);
                 }
                 session.saved().write(stateDir);
                 sessions.use(session);
@@ -219,6 +222,10 @@ public final class ZooKeeperDcs implements Dcs {
                     "the session's heartbeats had gaps, so its renewal was not confirmed within "
                             + deadline.timeout().toMillis() + " ms");
         }
+        commit(session, deadline);
+    }
+
+    private static void commit(Session session, DcsDeadline deadline) throws DcsException, SessionEndedException {
         Code code = session.write(Replies.await(deadline, session.barrier()), deadline);
         // NOAUTH (no access to "/") also proves the session alive, because the write went through the quorum.
         if (code != Code.OK && code != Code.NOAUTH) {

@@ -16,9 +16,11 @@ import java.util.stream.Collectors;
 import javax.security.sasl.SaslException;
 import org.apache.zookeeper.common.X509Exception;
 import org.apache.zookeeper.server.ServerCnxnFactory;
+import org.apache.zookeeper.server.ZKDatabase;
 import org.apache.zookeeper.server.ZooKeeperServer;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 import org.apache.zookeeper.server.quorum.Leader;
+import org.apache.zookeeper.server.quorum.LeaderZooKeeperServer;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager.Message;
 import org.apache.zookeeper.server.quorum.QuorumPeer;
@@ -87,6 +89,11 @@ final class DataAwarePeer extends QuorumPeer {
     @Override
     public void setSecureCnxnFactory(ServerCnxnFactory factory) {
         super.setSecureCnxnFactory(gated(factory));
+    }
+
+    @Override
+    public void setZKDatabase(ZKDatabase plain) {
+        super.setZKDatabase(new LeaseAwareDatabase(getTxnFactory(), System::nanoTime));
     }
 
     /** ZooKeeper passes null for the kind of port that it does not use. */
@@ -267,7 +274,16 @@ final class DataAwarePeer extends QuorumPeer {
         if (getCurrentEpoch() == 0) {
             raiseEpoch();
         }
-        Leader created = super.makeLeader(data);
+        long lastZxid = getLastLoggedZxid();
+        LeaseAwareDatabase database = (LeaseAwareDatabase) getZkDb();
+        Leader created = new Leader(this, new LeaderZooKeeperServer(data, this, database) {
+            /** This runs before any client can reconnect, which gives its session the whole timeout again. */
+            @Override
+            public void createSessionTracker() {
+                super.createSessionTracker();
+                database.timeLeft(lastZxid).forEach(sessionTracker::touchSession);
+            }
+        });
         gate.ifPresent(present -> {
             ZooKeeperInternals.listeners(created).replaceAll(present::admitFollowers);
             ZooKeeperInternals.setAuthenticator(this, new NullQuorumAuthServer());
