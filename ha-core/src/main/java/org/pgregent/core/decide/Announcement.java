@@ -34,6 +34,10 @@ public record Announcement(Optional<Role> role, Tags tags, Map<String, Object> f
         if (!memory.slots().ready().isEmpty()) {
             fields.put(MemberView.READY_SLOTS, memory.slots().ready());
         }
+        node.clients()
+                .poolers()
+                .flatMap(any -> memory.drain().held())
+                .ifPresent(version -> fields.put(MemberView.SEES_DRAIN, version));
         if (memory.recovery().keepsCommits()) {
             fields.put(MemberView.KEEPS_COMMITS, true);
         }

@@ -22,6 +22,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     /** A pgregent-specific field of a member with poolers: {@link #SERVING}, or {@link #DRAINED_FOR} and a version. */
     public static final String POOLERS = "regent_poolers";
 
+    /** A pgregent-specific field of a member with poolers: the version of the /regent_drain key that its agent has seen. */
+    public static final String SEES_DRAIN = "regent_sees_drain";
+
     /** A pgregent-specific field of a node that is not rewound, because it has commits that the leader lacks. */
     public static final String KEEPS_COMMITS = "regent_keeps_commits";
 

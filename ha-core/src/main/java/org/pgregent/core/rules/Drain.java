@@ -101,7 +101,17 @@ final class Drain {
                         || waited.compareTo(s.node().clients().drainTimeout()) < 0)) {
             return List.of("PostgreSQL did not list its sessions");
         }
-        List<NodeName> poolers = undrainedPoolers(s, key);
+        // An agent that has not even seen the key in all that time is lost, although its member key has not expired
+        // yet.
+        boolean overdue = waited.compareTo(s.node().clients().drainTimeout()) >= 0;
+        List<NodeName> poolers = undrainedPoolers(s, key).stream()
+                .filter(name -> !overdue
+                        || name.equals(s.me())
+                        || key.equals(s.cluster()
+                                .member(name)
+                                .map(m -> m.fields().get(MemberView.SEES_DRAIN))
+                                .map(String::valueOf)))
+                .toList();
         Stream<String> sessions = s.node()
                 .clients()
                 .knownSessions()

@@ -68,7 +68,7 @@ import org.pgregent.core.stop.Purpose;
  * member n2 primary lsn=100 tl=2 state=… tags=nofailover,clonefrom no-checkpoint
  *     pgregent                   runs pgregent
  *     saved-floor=90             has saved a floor that the DCS has lost
- *     poolers=serving|drained    has poolers
+ *     poolers=serving|drained    has poolers; with poolers=silent, its agent has not seen the drain
  *     no-address                 has published no conn_url
  *     outside                    follows a primary that is not a member in this DCS
  *     not-streaming              does not stream from this node
@@ -273,6 +273,9 @@ final class Scenario {
         w.get("poolers")
                 .ifPresent(state -> fields.put(
                         MemberView.POOLERS, state.equals("drained") ? MemberView.DRAINED_FOR + "v-drain" : state));
+        w.get("poolers")
+                .filter(state -> !state.equals("silent"))
+                .ifPresent(state -> fields.put(MemberView.SEES_DRAIN, "v-drain"));
         w.number("saved-floor")
                 .map(Lsn::new)
                 .ifPresent(lsn -> fields.put(
