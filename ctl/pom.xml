@@ -52,15 +52,15 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-pg-adapter</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>pgregent-rest-api</artifactId>
     </dependency>
     <dependency>
       <groupId>org.yaml</groupId>
       <artifactId>snakeyaml</artifactId>
-    </dependency>
-    <dependency>
-      <groupId>org.slf4j</groupId>
-      <artifactId>slf4j-api</artifactId>
     </dependency>
     <dependency>
       <groupId>org.assertj</groupId>

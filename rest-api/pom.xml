@@ -88,6 +88,19 @@
   </dependencies>
 
   <build>
+    <resources>
+      <resource>
+        <directory>src/main/resources</directory>
+      </resource>
+      <!-- The status page shows the runbook's entry for each problem. -->
+      <resource>
+        <directory>../docs</directory>
+        <targetPath>org/pgregent/rest</targetPath>
+        <includes>
+          <include>runbook.md</include>
+        </includes>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>

@@ -76,6 +76,22 @@ public final class ClientConfig {
                 .filter(text -> !text.isBlank());
     }
 
+    /** Returns the hosts of the embedded DCS servers, on which the agents can be found without the DCS. */
+    public List<String> embeddedHosts() {
+        return document.at(List.of("zookeeper", "embedded", "servers")).orElse(null) instanceof Map<?, ?> servers
+                ? servers.values().stream()
+                        .map(server -> String.valueOf(server).replaceFirst("(:\\d+){3}$", ""))
+                        .distinct()
+                        .toList()
+                : List.of();
+    }
+
+    /** Returns the state directory, if this is the configuration of an agent with PostgreSQL. */
+    public Optional<Path> stateDir() {
+        return text("regent.state_dir").map(Path::of).or(() -> text("postgresql.data_dir")
+                .map(directory -> StateDirectory.defaultFor(Path.of(directory).toAbsolutePath())));
+    }
+
     public boolean flag(String path) {
         return text(path).flatMap(Conversions::bool).orElse(false);
     }

@@ -14,7 +14,8 @@ import org.pgregent.core.model.DrainKey;
 import org.pgregent.pg.config.PoolerConfig;
 
 /** The {@code regent} section, which Patroni ignores. {@code minimumTtl} is the lowest ttl this node accepts. */
-public record RegentSection(Path stateDir, Duration minimumTtl, Optional<String> user, PoolerConfig.Drain drain) {
+public record RegentSection(
+        Path stateDir, Duration minimumTtl, Optional<String> user, PoolerConfig.Drain drain, Optional<Path> pgbouncer) {
 
     static RegentSection read(Section section, Path dataDir) {
         Path stateDir = section.path("state_dir").orElse(StateDirectory.defaultFor(dataDir));
@@ -30,7 +31,8 @@ public record RegentSection(Path stateDir, Duration minimumTtl, Optional<String>
                         drainTimeout(section),
                         section.items("poolers").stream()
                                 .flatMap(item -> pooler(item).stream())
-                                .toList()));
+                                .toList()),
+                section.path("pgbouncer"));
     }
 
     private static Duration drainTimeout(Section section) {

@@ -157,7 +157,8 @@ class LauncherConfigTest {
                         Path.of("/srv/state"),
                         Duration.ofSeconds(6),
                         Optional.of("pg"),
-                        new PoolerConfig.Drain(Duration.ofSeconds(2), List.of())));
+                        new PoolerConfig.Drain(Duration.ofSeconds(2), List.of()),
+                        Optional.empty()));
         PgConfig postgres = config.postgres();
         assertThat(postgres.network().listen()).containsExactly("127.0.0.1", "10.0.0.1");
         assertThat(postgres.network().connect()).isEqualTo(new HostAndPort("db1.example.org", 5433));

@@ -1,14 +1,27 @@
 package org.pgregent.ctl;
 
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.Channels;
+import java.nio.channels.SocketChannel;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Executor;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
+import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.rest.MembersSocket;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParentCommand;
@@ -19,6 +32,13 @@ abstract class CtlCommand implements Callable<Integer> {
 
     static final String CLUSTER =
             "The cluster's name. Defaults to the scope in the configuration file, or to the cluster of the member at --api-url.";
+
+    /** For requests to several members at once. The command does not wait for these threads when it exits. */
+    static final Executor THREADS = work -> {
+        Thread thread = new Thread(work, "request");
+        thread.setDaemon(true);
+        thread.start();
+    };
 
     @ParentCommand
     private CtlMain ctl;
@@ -77,5 +97,65 @@ abstract class CtlCommand implements Callable<Integer> {
 
     Cluster cluster(Optional<String> name) throws CtlException {
         return connector().cluster(name, group);
+    }
+
+    /**
+     * Returns the members for display. An agent with an embedded DCS server is asked first, because that is faster than a
+     * session with the DCS, and works without a quorum.
+     */
+    ClusterState lastKnownState(Optional<String> name) throws CtlException {
+        ClientConfig config = connector().config();
+        Map<String, Object> document = config.embeddedHosts().isEmpty() || overridesDcs() || group.isPresent()
+                ? Map.of()
+                : config.stateDir().flatMap(CtlCommand::askLocalAgent).orElse(Map.of());
+        if (name.or(config::scope)
+                .filter(scope -> scope.equals(document.get("scope")))
+                .isEmpty()) {
+            return cluster(name).state();
+        }
+        if (document.containsKey("age")) {
+            terminal()
+                    .printError("Warning: the DCS has not answered for " + document.get("age")
+                            + " s, so these are the last known members. 'regentctl health' shows what is true now.");
+        }
+        return ClusterState.of(
+                String.valueOf(document.get("scope")),
+                Optional.empty(),
+                Optional.ofNullable(document.get("initialize")).map(Object::toString),
+                document);
+    }
+
+    private static Optional<Map<String, Object>> askLocalAgent(Path stateDir) {
+        FutureTask<byte[]> answer = new FutureTask<>(() -> {
+            try (SocketChannel agent =
+                    SocketChannel.open(UnixDomainSocketAddress.of(stateDir.resolve(MembersSocket.FILE)))) {
+                return Channels.newInputStream(agent).readNBytes(4 << 20);
+            }
+        });
+        THREADS.execute(answer);
+        try {
+            return Json.object(new String(answer.get(3, TimeUnit.SECONDS), StandardCharsets.UTF_8));
+        } catch (ExecutionException | TimeoutException | InterruptedException agentIsDown) {
+            answer.cancel(true);
+            return Optional.empty();
+        }
+    }
+
+    /** Interprets the arguments [CLUSTER] [MEMBER...]. A first one that names a member, and no cluster, is added to the members. */
+    Optional<String> clusterName(Optional<String> first, List<String> members) throws CtlException {
+        if (first.isEmpty()
+                || !connector().hasDefaultCluster()
+                || first.equals(connector().config().scope())) {
+            return first;
+        }
+        ClusterState own = cluster(Optional.empty()).state();
+        if (own.member(first.get()).isEmpty()
+                || own.scope().equals(first.get())
+                || connector().apiUrl().isEmpty()
+                        && !cluster(first).state().members().isEmpty()) {
+            return first;
+        }
+        members.add(0, first.get());
+        return Optional.empty();
     }
 }

@@ -56,6 +56,8 @@ public final class CtlMain {
             "topology",
             "watch",
             "health",
+            "page",
+            "logs",
             "explain",
             "history",
             "version",
@@ -72,6 +74,7 @@ public final class CtlMain {
             "flush",
             "show-config",
             "edit-config",
+            "pooler",
             "remove",
             "remove-node",
             "demote-cluster",
@@ -173,6 +176,7 @@ public final class CtlMain {
         CommandLine model = new CommandLine(this);
         List<String> named = COMMANDS.stream().filter(arguments::contains).toList();
         (named.isEmpty() ? COMMANDS : named).forEach(name -> model.addSubcommand(name, command(name)));
+
         if (arguments.contains(RestartCommand.ROLLING)) {
             // patronictl's restart requires CLUSTER. A default makes it optional for our own option only.
             model.setDefaultValueProvider(argument -> argument.paramLabel().equals("CLUSTER") ? "" : null);
@@ -195,6 +199,9 @@ public final class CtlMain {
             case "version" -> new VersionCommand();
             case "watch" -> new WatchCommand();
             case "health" -> new HealthCommand();
+            case "page" -> new PageCommand();
+            case "logs" -> new LogsCommand();
+            case "pooler" -> new PoolerCommand();
             case "explain" -> new ExplainCommand();
             case "query" -> new QueryCommand();
             case "switchover" -> new SwitchoverCommand();

@@ -5,13 +5,20 @@ import java.io.File;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.SocketException;
+import java.net.StandardProtocolFamily;
+import java.net.UnixDomainSocketAddress;
+import java.nio.channels.ServerSocketChannel;
+import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.FutureTask;
 import java.util.jar.JarFile;
 import java.util.regex.Pattern;
+import org.pgregent.rest.MembersSocket;
 
 /**
  * Loads regentctl's classes for the JVM's class data sharing (CDS) archive. It runs commands against a fake member,
@@ -62,15 +69,41 @@ final class CtlWarmUp {
                 List.of("--api-url", url, "history"),
                 List.of("--api-url", url, "show-config"),
                 List.of("--api-url", url, "explain"),
+                List.of("--api-url", url, "health"),
                 List.of("--nonsense"))) {
             CtlMain.run(command.toArray(String[]::new));
         }
         server.stop(0);
+        listThroughSocket();
         for (String dcsUrl : List.of("etcd3://127.0.0.1:1", "consul://127.0.0.1:1", "zookeeper://127.0.0.1:1")) {
             CtlMain.run("-d", dcsUrl, "list", "warm");
         }
         loadClients(Path.of(System.getProperty("java.class.path").split(File.pathSeparator)[0]));
         System.exit(0);
+    }
+
+    private static void listThroughSocket() throws IOException {
+        Path directory = Files.createTempDirectory("warm");
+        Files.writeString(directory.resolve("node.yml"), """
+            scope: warm  # a comment
+            regent:
+              state_dir: "%s"
+            zookeeper: {embedded: {id: 1, servers: {1: "127.0.0.1:1:2:3"}}}
+            bootstrap:
+              initdb:
+                - true
+            """.formatted(directory));
+        try (ServerSocketChannel agent = ServerSocketChannel.open(StandardProtocolFamily.UNIX)
+                .bind(UnixDomainSocketAddress.of(directory.resolve(MembersSocket.FILE)))) {
+            CtlCommand.THREADS.execute(new FutureTask<>(() -> {
+                try (SocketChannel caller = agent.accept()) {
+                    return caller.write(StandardCharsets.UTF_8.encode(ANSWERS.getOrDefault("/cluster", "")));
+                }
+            }));
+            CtlMain.run("-c", directory.toString(), "list");
+        } catch (SocketException pathTooLong) {
+            System.err.println("Skipping the local socket: " + pathTooLong.getMessage());
+        }
     }
 
     private static void loadClients(Path jar) throws IOException {

@@ -2,13 +2,14 @@ package org.pgregent.ctl;
 
 import com.github.difflib.DiffUtils;
 import com.github.difflib.UnifiedDiffUtils;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
@@ -16,13 +17,9 @@ import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.Cluster.SharedConfig;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.Member;
-import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.console.AnsiColors;
 import org.pgregent.ctl.console.Editor;
 import org.pgregent.ctl.console.Yamls;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -32,7 +29,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Change the cluster's dynamic configuration, in an editor or with options. Shows a diff before applying it.",
             "",
-            "Values are YAML; null removes a key. Some PostgreSQL parameters need a restart; 'regentctl list' shows the members with a pending restart."
+            "Values are YAML; null removes a key. Nothing is written if a member finds a parameter invalid or lacks a library. Some PostgreSQL parameters need a restart; 'regentctl list' shows the members with a pending restart."
         },
         footer = {
             "",
@@ -43,7 +40,6 @@ import picocli.CommandLine.Parameters;
         })
 final class EditConfigCommand extends CtlCommand {
 
-    private static final Logger LOG = LoggerFactory.getLogger(EditConfigCommand.class);
     private static final List<String> PARAMETERS = List.of("postgresql", "parameters");
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
@@ -81,6 +77,9 @@ final class EditConfigCommand extends CtlCommand {
     @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
+    @Option(names = "--no-check", description = "Do not have the members check the parameters and libraries first.")
+    private boolean noCheck;
+
     @Override
     int run() throws CtlException {
         Cluster cluster = cluster(name);
@@ -101,7 +100,11 @@ final class EditConfigCommand extends CtlCommand {
         }
         Settings.rejectionReason(new DynamicConfig(after)).ifPresent(why -> terminal()
                 .printError("Warning: the agents keep their previous timers and postgresql section, because " + why));
-        warnOfUnknownParameters(cluster, before.document(), after);
+        List<String> errors = noCheck ? List.of() : ChangeCheck.errors(this, cluster, before.document(), after);
+        if (!errors.isEmpty()) {
+            throw new CtlException(String.join("\n", errors) + "\nNothing was changed. "
+                    + (edited ? saved(next) : "Correct that") + ", or write it anyway with --no-check");
+        }
         boolean fromStdin = apply.or(() -> replace).filter("-"::equals).isPresent();
         if (fromStdin && !force) {
             terminal().println("Use --force option to apply changes");
@@ -116,38 +119,14 @@ final class EditConfigCommand extends CtlCommand {
         return 0;
     }
 
-    /** The agents ignore a misspelled parameter. A name with a dot belongs to an extension that may not be loaded yet. */
-    private void warnOfUnknownParameters(Cluster cluster, Map<String, Object> before, Map<String, Object> after) {
-        List<String> added = parameterNames(after).stream()
-                .filter(name -> !name.contains(".") && !parameterNames(before).contains(name))
-                .toList();
+    /** What was typed in the editor is saved, so that one wrong value does not cost the other changes. */
+    private static String saved(String text) {
         try {
-            Optional<String> leader = added.isEmpty()
-                    ? Optional.empty()
-                    : cluster.state().leader().flatMap(Member::api);
-            if (leader.isPresent()
-                    && connector()
-                                    .api()
-                                    .regent(leader.get(), "parameters", "names", MemberApi.SHORT_TIMEOUT)
-                                    .get("names")
-                            instanceof List<?> known
-                    && !known.isEmpty()) {
-                added.stream()
-                        .filter(name -> !known.contains(name.toLowerCase(Locale.ROOT)))
-                        .forEach(name -> terminal()
-                                .printError("Warning: PostgreSQL has no parameter " + name
-                                        + ", so the agents ignore it. Check the spelling; -p " + name
-                                        + "=null removes it."));
-            }
-        } catch (CtlException e) {
-            LOG.debug("The parameter names were not checked: {}", e.getMessage());
+            Path file = Files.writeString(Files.createTempFile("regentctl-config-", ".yml"), text);
+            return "Correct " + file + " and use it with --replace";
+        } catch (IOException e) {
+            return "The edited text could not be saved (" + e.getMessage() + "). Try again";
         }
-    }
-
-    private static Set<String> parameterNames(Map<String, Object> config) {
-        return new DynamicConfig(config).section("postgresql").get("parameters") instanceof Map<?, ?> parameters
-                ? ClusterState.withStringKeys(parameters).keySet()
-                : Set.of();
     }
 
     private Optional<String> defaultScope() {

@@ -68,8 +68,7 @@ final class FlushCommand extends CtlCommand {
         selection.members = members;
         selection.role = role;
         selection.force = force;
-        List<Member> chosen =
-                selection.select(MemberSelection.showCluster(terminal(), cluster(Optional.of(name)), name));
+        List<Member> chosen = selection.select(MemberSelection.showCluster(terminal(), cluster(Optional.of(name))));
         selection.confirm(terminal(), "flush", chosen, "flush");
         int exit = 0;
         for (Member member : chosen) {

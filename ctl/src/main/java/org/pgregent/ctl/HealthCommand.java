@@ -1,15 +1,19 @@
 package org.pgregent.ctl;
 
+import java.nio.file.Files;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.regex.Matcher;
 import java.util.stream.Stream;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.Member;
+import org.pgregent.ctl.client.ServerList;
 import org.pgregent.rest.health.Finding;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -18,9 +22,9 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "health",
         description = {
-            "Say what happens if the primary fails now, and list each problem of the cluster with its remedy.",
+            "Say whether the cluster is OK, DEGRADED or DOWN, why, and what helps. The second line says what happens next, and further problems follow.",
             "",
-            "With an agent's configuration file or --api-url, the command also works while the DCS is down. The exit code is 0 if all is well, 1 for warnings, and 2 if writes have stopped, are about to stop, or no agent answers."
+            "DOWN means that no node commits. The check writes nothing to the database. With an agent's configuration file or --api-url, it also works while the DCS is down. The exit code is 0 for OK, 1 for DEGRADED, and 2 for DOWN or if no agent answers."
         },
         footer = {
             "",
@@ -31,6 +35,9 @@ import picocli.CommandLine.Parameters;
 final class HealthCommand extends CtlCommand {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(15);
+
+    /** After this time, other agents are asked too, because the nearest may hang. */
+    private static final long HEAD_START_MILLIS = 700;
 
     private enum Output {
         text,
@@ -46,20 +53,30 @@ final class HealthCommand extends CtlCommand {
             description = "The output format: ${COMPLETION-CANDIDATES}")
     private Output format = Output.text;
 
+    private final CompletableFuture<Map<String, Object>> answer = new CompletableFuture<>();
+    private final List<String> failures = new CopyOnWriteArrayList<>();
+
     @Override
     int run() throws CtlException {
         Map<String, Object> report = report();
         if (format == Output.json) {
             terminal().println(Json.spaced(report));
         } else {
-            terminal().println(report.get("if_primary_fails") + ".");
-            List<String> problems = problems(report);
-            (problems.isEmpty() ? List.of("No problems were found.") : problems).forEach(terminal()::println);
+            terminal().println(headline(report));
+            terminal().println(report.get("forecast") + ".");
+            // The headline has the first problem.
+            problems(report).stream()
+                    .skip("OK".equals(report.get("state")) ? 0 : 1)
+                    .forEach(terminal()::println);
         }
-        return "ok".equals(report.get("status")) ? 0 : "warning".equals(report.get("status")) ? 1 : 2;
+        return "OK".equals(report.get("state")) ? 0 : "DEGRADED".equals(report.get("state")) ? 1 : 2;
     }
 
-    static List<String> problems(Map<String, Object> report) {
+    static String headline(Map<String, Object> report) {
+        return report.get("state") + ": " + report.get("summary") + ".";
+    }
+
+    private static List<String> problems(Map<String, Object> report) {
         return (report.get("problems") instanceof List<?> all ? all : List.of())
                 .stream()
                         .flatMap(each -> each instanceof Map<?, ?> problem
@@ -73,48 +90,68 @@ final class HealthCommand extends CtlCommand {
                         .toList();
     }
 
-    /** Asks the nearest agent first, because finding the others needs the DCS. */
+    /** Returns the first answer of any agent. */
     private Map<String, Object> report() {
-        List<String> failures = new ArrayList<>();
         try {
             Optional<String> nearest = nearestAgent(name);
-            Optional<Map<String, Object>> report =
-                    nearest.isPresent() ? ask(nearest.get(), failures) : Optional.empty();
-            if (report.isPresent()) {
-                return report.get();
-            }
-            for (Member member : connector().apiUrl().isPresent()
-                    ? List.<Member>of()
-                    : cluster(name).state().leaderFirst()) {
-                report = member.api().equals(nearest) ? Optional.empty() : ask(MemberSelection.api(member), failures);
-                if (report.isPresent()) {
-                    return report.get();
-                }
-            }
+            CompletableFuture<Void> first = askAll(nearest.stream().toList());
+            CompletableFuture<Void> others = first.copy()
+                    .completeOnTimeout(null, HEAD_START_MILLIS, TimeUnit.MILLISECONDS)
+                    .thenComposeAsync(any -> askAll(answer.isDone() ? List.of() : otherAgents(nearest)), THREADS);
+            CompletableFuture.anyOf(answer, CompletableFuture.allOf(first, others))
+                    .join();
         } catch (CtlException e) {
             failures.add(String.valueOf(e.getMessage()));
         }
         Finding unknown = new Finding(
                 Finding.Check.AGENT,
                 true,
-                "No agent reported on the cluster: "
-                        + (failures.isEmpty() ? "it has no members" : String.join("; ", failures)),
-                "Check that the agents run, or name one with --api-url");
-        return Map.of(
+                "no agent answers, so no node is known to accept writes",
+                "Start the agents, or name one with --api-url");
+        return answer.getNow(Map.of(
+                "state",
+                "UNKNOWN",
+                "summary",
+                unknown.problem() + ". " + unknown.remedy(),
+                "forecast",
+                failures.isEmpty() ? "The cluster has no members" : String.join("; ", failures),
                 "status",
                 "critical",
-                "if_primary_fails",
-                "The state of the cluster is unknown",
                 "problems",
-                List.of(unknown.toJson()));
+                List.of(unknown.toJson())));
     }
 
-    private Optional<Map<String, Object>> ask(String url, List<String> failures) {
+    /** The machines of 'regent init' all use the same port, so their agents can be found without a quorum. */
+    private List<String> otherAgents(Optional<String> nearest) {
         try {
-            return Optional.of(connector().api().regent(url, "health", "problems", TIMEOUT));
+            List<String> hosts = connector().config().embeddedHosts();
+            Stream<String> urls = connector().apiUrl().isPresent()
+                    ? Stream.empty()
+                    : nearest.isPresent()
+                                    && configFile()
+                                            .filter(directory -> Files.exists(directory.resolve(ServerList.FILE)))
+                                            .isPresent()
+                            ? hosts.stream().map(host -> nearest.get()
+                                    .replaceFirst("//.*:", Matcher.quoteReplacement("//" + host + ":")))
+                            : cluster(name).state().members().stream().flatMap(member -> member.api().stream());
+            return urls.filter(url -> !nearest.equals(Optional.of(url))).toList();
         } catch (CtlException e) {
             failures.add(String.valueOf(e.getMessage()));
-            return Optional.empty();
+            return List.of();
+        }
+    }
+
+    private CompletableFuture<Void> askAll(List<String> urls) {
+        return CompletableFuture.allOf(urls.stream()
+                .map(url -> CompletableFuture.runAsync(() -> ask(url), THREADS))
+                .toArray(CompletableFuture[]::new));
+    }
+
+    private void ask(String url) {
+        try {
+            answer.complete(connector().api().regent(url, "health", "forecast", TIMEOUT));
+        } catch (CtlException e) {
+            failures.add(String.valueOf(e.getMessage()));
         }
     }
 }

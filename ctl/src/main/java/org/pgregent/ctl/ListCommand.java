@@ -2,6 +2,7 @@ package org.pgregent.ctl;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.MemberApi;
@@ -62,7 +63,7 @@ final class ListCommand extends CtlCommand {
                 terminal().println(terminal().now());
             }
             for (Optional<String> name : names(clusters)) {
-                terminal().println(new MemberTable(cluster(name).state()).list(format, extended));
+                terminal().println(new MemberTable(lastKnownState(name)).list(format, extended));
             }
         });
         if (terminal().isInteractive() && format == Format.pretty && clusters.size() < 2) {
@@ -75,9 +76,11 @@ final class ListCommand extends CtlCommand {
     private void printProblems(Optional<String> agent) {
         try {
             if (agent.isPresent()) {
-                HealthCommand.problems(
-                                connector().api().regent(agent.get(), "health", "problems", MemberApi.SHORT_TIMEOUT))
-                        .forEach(terminal()::printError);
+                Map<String, Object> report =
+                        connector().api().regent(agent.get(), "health", "forecast", MemberApi.SHORT_TIMEOUT);
+                if (!"OK".equals(report.get("state"))) {
+                    terminal().printError(HealthCommand.headline(report));
+                }
             }
         } catch (CtlException e) {
             terminal().printError("This table does not show every problem; run 'regentctl health'.");

@@ -17,8 +17,11 @@ import picocli.CommandLine.Parameters;
 
 final class MemberSelection {
 
-    @Parameters(index = "0", paramLabel = "CLUSTER", description = "The cluster's name.")
-    String cluster;
+    @Parameters(
+            index = "0",
+            paramLabel = "CLUSTER",
+            description = "The cluster's name. It may be omitted before the name of a member.")
+    Optional<String> cluster = Optional.empty();
 
     @Parameters(
             index = "1..*",
@@ -37,10 +40,10 @@ final class MemberSelection {
     boolean force;
 
     /** Prints the member table, so that the user sees which members are affected, and returns the cluster state. */
-    static ClusterState showCluster(Terminal terminal, Cluster cluster, String name) throws CtlException {
+    static ClusterState showCluster(Terminal terminal, Cluster cluster) throws CtlException {
         ClusterState state = cluster.state();
         if (state.members().isEmpty()) {
-            throw new CtlException((name.isEmpty() ? state.scope() : name) + " cluster doesn't have any members");
+            throw new CtlException(state.scope() + " cluster doesn't have any members");
         }
         terminal.println(new MemberTable(state).list(Format.pretty, false));
         return state;

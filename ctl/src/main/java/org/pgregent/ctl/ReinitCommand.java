@@ -35,8 +35,11 @@ final class ReinitCommand extends CtlCommand {
 
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
 
-    @Parameters(index = "0", paramLabel = "CLUSTER", description = "The cluster's name.")
-    private String name;
+    @Parameters(
+            index = "0",
+            paramLabel = "CLUSTER",
+            description = "The cluster's name. It may be omitted before the name of a member.")
+    private Optional<String> name = Optional.empty();
 
     @Parameters(index = "1..*", paramLabel = "MEMBER", arity = "0..*", description = "The standbys to reinitialize.")
     private List<String> members = new ArrayList<>();
@@ -54,7 +57,8 @@ final class ReinitCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        ClusterState state = MemberSelection.showCluster(terminal(), cluster(Optional.of(name)), name);
+        name = clusterName(name, members);
+        ClusterState state = MemberSelection.showCluster(terminal(), cluster(name));
         // The agent of a standby leader accepts the request only if it has diverged from the source.
         List<Member> replicas = state.members().stream()
                 .filter(member -> Roles.replica.matches(member)

@@ -25,8 +25,8 @@ final class ReloadCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        Cluster cluster = cluster(Optional.of(selection.cluster));
-        List<Member> chosen = selection.select(MemberSelection.showCluster(terminal(), cluster, selection.cluster));
+        Cluster cluster = cluster(clusterName(selection.cluster, selection.members));
+        List<Member> chosen = selection.select(MemberSelection.showCluster(terminal(), cluster));
         selection.confirm(terminal(), "reload", chosen, "reload");
         long loopWait = LoopWait.of(cluster);
         int exit = 0;

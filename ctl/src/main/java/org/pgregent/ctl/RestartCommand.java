@@ -36,14 +36,13 @@ import picocli.CommandLine.Option;
         footer = {
             "",
             "  regentctl restart --rolling                      all members, with a drained switchover",
-            "  regentctl restart main --pending                 only members with a pending restart",
+            "  regentctl restart --rolling --pending            only members with a pending restart",
             "  regentctl restart main -r replica --force        all standbys, without confirmation",
             "  regentctl restart main node1 --scheduled 2030-01-31T03:00"
         })
 final class RestartCommand extends CtlCommand {
 
     static final String ROLLING = "--rolling";
-
     private static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
 
@@ -91,8 +90,8 @@ final class RestartCommand extends CtlCommand {
         if (rolling && (any || scheduled.isPresent() || version.isPresent() || timeout.isPresent())) {
             throw new CtlException("--rolling cannot be combined with --any, --scheduled, --pg-version or --timeout");
         }
-        Cluster cluster = cluster(Optional.of(selection.cluster).filter(name -> !name.isEmpty()));
-        ClusterState state = MemberSelection.showCluster(terminal(), cluster, selection.cluster);
+        Cluster cluster = cluster(clusterName(selection.cluster.filter(name -> !name.isEmpty()), selection.members));
+        ClusterState state = MemberSelection.showCluster(terminal(), cluster);
         List<Member> chosen = selection.select(state);
         Optional<ScheduledTime> at = rolling ? Optional.empty() : time();
         if (pending && at.isEmpty()) {
@@ -228,6 +227,8 @@ final class RestartCommand extends CtlCommand {
                                 case 409 -> "Failed: another restart is already scheduled on member " + name;
                                 default -> "Failed: restart for member " + name + ", " + answer.describe();
                             });
+            connector().api().startFailure(MemberSelection.api(member), answer).ifPresent(why -> terminal()
+                    .printError(name + ": " + why));
             return 0;
         } catch (IOException e) {
             terminal()

@@ -31,7 +31,7 @@ final class TopologyCommand extends CtlCommand {
         }
         repeat.run(terminal(), () -> {
             for (Optional<String> name : ListCommand.names(clusters)) {
-                terminal().println(new MemberTable(cluster(name).state()).tree());
+                terminal().println(new MemberTable(lastKnownState(name)).tree());
             }
         });
         return 0;

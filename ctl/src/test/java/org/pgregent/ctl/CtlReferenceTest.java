@@ -68,7 +68,7 @@ public class CtlReferenceTest {
             * For maintenance on one member, run `switchover` if it is the leader, then stop its agent.
             * For maintenance on all members, run `pause --wait` before and `resume --wait` afterwards.
             * To change a parameter that requires a restart, run `edit-config -p max_connections=200`, then
-              `restart main --pending`.
+              `restart --rolling --pending`.
 
             ## Use in scripts
 

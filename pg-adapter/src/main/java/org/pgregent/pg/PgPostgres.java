@@ -21,9 +21,11 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
+import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigCheck;
+import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
@@ -191,8 +193,16 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         return new PgClients(sql, connections, waker);
     }
 
+    public IncludedPooler includedPooler(PgClients clients) {
+        return new IncludedPooler(files::config, programs, sql, connections, clients);
+    }
+
     public Diagnostics diagnostics() {
-        return new Diagnostics(sql);
+        return new Diagnostics(sql, files, process.log(), timelineCheck);
+    }
+
+    public ParameterCheck parameterCheck() {
+        return new ParameterCheck(files, programs);
     }
 
     @Override

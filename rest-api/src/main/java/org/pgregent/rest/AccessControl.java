@@ -5,8 +5,10 @@ import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.security.MessageDigest;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Base64;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
@@ -28,13 +30,14 @@ import org.slf4j.LoggerFactory;
 final class AccessControl {
 
     private static final Logger LOG = LoggerFactory.getLogger(AccessControl.class);
+    private static final String BEARER = "Bearer ";
     private static final String SCHEME = "basic ";
 
     private final Supplier<Optional<ClusterView>> cluster;
     private final MemberAddressCache addressCache = new MemberAddressCache();
     private volatile Configured configured;
 
-    private record Configured(AccessRules rules, AllowList list, boolean certificates) {
+    private record Configured(AccessRules rules, AllowList list, boolean certificates, Optional<PageToken> tokens) {
         boolean hasAnyCheck() {
             return rules.credentials().isPresent() || hasAllowlist() || certificates;
         }
@@ -60,7 +63,11 @@ final class AccessControl {
     }
 
     private static Configured configured(AccessRules rights, ClientCertificates certificates) {
-        return new Configured(rights, new AllowList(rights.allowlist()), certificates != ClientCertificates.NONE);
+        return new Configured(
+                rights,
+                new AllowList(rights.allowlist()),
+                certificates != ClientCertificates.NONE,
+                rights.credentials().map(PageToken::new));
     }
 
     private static void warnIfUnprotected(Configured now) {
@@ -77,9 +84,31 @@ final class AccessControl {
         return switch (route.access) {
             case ANYONE -> Optional.empty();
             case OPERATOR -> isLocalOrMember(caller.from()) ? Optional.empty() : refusal(caller);
+            case VIEWER -> isLocalOrMember(caller.from()) ? Optional.empty() : refusalOfViewer(caller);
+            case AUTHENTICATED ->
+                requiresAuthentication()
+                        ? refusal(caller)
+                        : Optional.of(Reply.text(
+                                403, "this request needs a password: set restapi.authentication on this node"));
             case ADMINISTRATOR -> refusal(caller);
             case PRIMARY -> refusalOfFailsafe(caller);
         };
+    }
+
+    /** The scheme in the reply keeps a browser from asking for the password, which would also permit a failover. */
+    private Optional<Reply> refusalOfViewer(Caller caller) {
+        return refusal(caller)
+                .filter(refusal -> refusal.status() != 401 || !hasToken(caller))
+                .map(refusal -> refusal.with(Map.of("WWW-Authenticate", "Bearer realm=\"pgregent\"")));
+    }
+
+    private boolean hasToken(Caller caller) {
+        return caller.authorization()
+                .filter(header -> header.startsWith(BEARER))
+                .flatMap(header -> configured
+                        .tokens()
+                        .filter(tokens -> tokens.accepts(header.substring(BEARER.length()), Instant.now())))
+                .isPresent();
     }
 
     Optional<Reply> refusal(Caller caller) {

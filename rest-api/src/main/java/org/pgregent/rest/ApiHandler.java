@@ -51,6 +51,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final ExecutorService readers = threads("rest-dcs");
     private final ExecutorService health = threads("rest-health");
 
+    private final ExecutorService node = threads("rest-node");
     private final ExecutorService failsafe = threads("rest-failsafe");
 
     private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
@@ -138,6 +139,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             case DIRECT, PAGE -> exchange.answer(() -> read(exchange));
             case DCS -> exchange.answerOn(readers, () -> read(exchange));
             case HEALTH -> exchange.answerOn(health, () -> read(exchange));
+            case NODE -> exchange.answerOn(node, () -> read(exchange));
             case STREAM ->
                 exchange.stream(
                         route == Route.TOPOLOGY
@@ -199,6 +201,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         changes.shutdownNow();
         readers.shutdownNow();
         health.shutdownNow();
+        node.shutdownNow();
         failsafe.shutdownNow();
     }
 
@@ -301,7 +304,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 // Patroni's type for plain text is HTML, and error messages quote the request.
                 response.getHeaders().put("Content-Security-Policy", "sandbox");
             }
-            if (reply.status() == 401) {
+            if (reply.status() == 401 && !response.getHeaders().contains(HttpHeader.WWW_AUTHENTICATE)) {
                 response.getHeaders().put(HttpHeader.WWW_AUTHENTICATE, "Basic realm=\"Patroni\"");
             }
             if (!reply.type().isEmpty()) {

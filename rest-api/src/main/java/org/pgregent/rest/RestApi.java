@@ -1,6 +1,7 @@
 package org.pgregent.rest;
 
 import java.net.InetAddress;
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -80,6 +81,12 @@ public final class RestApi {
         }
     }
 
+    /** Builds a JSON document from the parameters or the body of a request. It may block if the route's lane allows that. */
+    public interface Report {
+        Map<String, Object> of(Map<String, ?> request);
+    }
+
+    private static final Duration MEMBERS_TIMEOUT = Duration.ofSeconds(1);
     private static final long FRESH_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final LocalNode local;
@@ -92,7 +99,7 @@ public final class RestApi {
     private final AccessControl access;
     private final ChangeApi changes;
     private final RegentApi regentApi;
-    private final Map<Route, Supplier<Map<String, Object>>> reports;
+    private final Map<Route, Report> reports;
     private volatile ClusterView lastRead = ClusterView.UNKNOWN;
 
     /** @param reports the JSON documents that other components supply */
@@ -101,7 +108,7 @@ public final class RestApi {
             StatusBoard board,
             Dcs dcs,
             Postgres postgres,
-            Map<Route, Supplier<Map<String, Object>>> reports,
+            Map<Route, Report> reports,
             Supplier<List<Finding>> findings,
             Clock clock,
             HandoverApi handovers,
@@ -119,7 +126,7 @@ public final class RestApi {
                 access,
                 meters,
                 cycle -> status(Optional.of(cycle), cycle.node().postgres()));
-        this.changes = new ChangeApi(access, handovers, configuration, operations);
+        this.changes = new ChangeApi(access, handovers, configuration, operations, reports);
         this.reports = reports;
         this.local = local;
         this.board = board;
@@ -158,7 +165,7 @@ public final class RestApi {
     /** Returns the reply if the caller may not use the endpoint. */
     Optional<Reply> refusal(Route route, Caller caller) {
         return access.refusal(route, caller)
-                .map(refusal -> route == Route.PAGE && refusal.status() == 403
+                .map(refusal -> route == Route.PAGE_DATA && refusal.status() == 403
                         ? Reply.text(
                                 403,
                                 "Access is denied. To open the status page from another host, set restapi.authentication or add that"
@@ -204,8 +211,9 @@ public final class RestApi {
                                 502, "the /failsafe key does not exist because failsafe_mode is not enabled"));
             case METRICS -> new Reply(200, "text/plain", regentApi.metrics(status()));
             case PAGE -> StatusPage.file(path).orElseThrow();
-            case PAGE_DATA, HEALTH, NODE_HEALTH, CAUSES, PARAMETERS, DRAIN ->
-                reports.containsKey(route) ? Reply.json(200, reports.get(route).get()) : unknown();
+            case PAGE_DATA, HEALTH, NODE_HEALTH, CAUSES, LOGS, DRAIN ->
+                reports.containsKey(route) ? Reply.json(200, reports.get(route).of(query)) : unknown();
+
             case EXPLAIN -> Reply.json(200, regentApi.explain(status()));
             case DECISIONS -> Reply.json(200, Map.of("decisions", ExplainJson.changes(board.changes())));
             case SOURCE -> Reply.json(200, Map.of("source", regentApi.source(this::status)));
@@ -221,6 +229,7 @@ public final class RestApi {
                     RELOAD,
                     PATCH_CONFIG,
                     PUT_CONFIG,
+                    CHECK_CONFIG,
                     FAILSAFE,
                     SIGTERM,
                     CITUS,
@@ -230,6 +239,21 @@ public final class RestApi {
                 yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, LogBacklog.now()));
             }
         };
+    }
+
+    /** Like /cluster, but it does not wait for a DCS that is away, and then says how old the members' states are. */
+    Map<String, Object> members() {
+        ClusterView known = board.cluster().orElse(ClusterView.UNKNOWN);
+        Optional<ClusterView> current = known.reachable() ? read(MEMBERS_TIMEOUT) : Optional.empty();
+        Map<String, Object> json = ClusterJson.of(current.orElse(known), local.scope());
+        current.orElse(known).initialize().ifPresent(key -> json.put("initialize", key.value()));
+        if (current.isEmpty()) {
+            json.put(
+                    "age",
+                    TimeUnit.NANOSECONDS.toSeconds(
+                            clock.monotonicNanos() - (known.readNanos() == 0 ? startedNanos : known.readNanos())));
+        }
+        return json;
     }
 
     private static Reply unknown() {
@@ -263,14 +287,17 @@ public final class RestApi {
 
     /** Reads the cluster state from the DCS. The result is cached for one second to limit the load on the DCS. */
     private Optional<ClusterView> cluster() {
+        return Optional.of(lastRead)
+                .filter(known -> known.reachable() && clock.monotonicNanos() - known.readNanos() < FRESH_NANOS)
+                .or(() -> read(board.retryTimeout()));
+    }
+
+    private Optional<ClusterView> read(Duration timeout) {
         try {
             long before = clock.monotonicNanos();
-            ClusterView known = lastRead;
-            if (known.reachable() && before - known.readNanos() < FRESH_NANOS) {
-                return Optional.of(known);
-            }
-            lastRead = layout.parse(dcs.readAll(layout.base(), board.retryTimeout()), before);
-            return Optional.of(lastRead);
+            ClusterView view = layout.parse(dcs.readAll(layout.base(), timeout), before);
+            lastRead = view;
+            return Optional.of(view);
         } catch (DcsException e) {
             return Optional.empty();
         }

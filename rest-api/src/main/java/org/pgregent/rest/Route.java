@@ -2,6 +2,7 @@ package org.pgregent.rest;
 
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.rest.health.Health;
 
 /**
  * All endpoints of the REST API. To add one, add a constant here; the compiler then asks for its case in {@link
@@ -16,14 +17,16 @@ public enum Route {
     CONFIG("GET", "/config", Access.ANYONE, Lane.DCS),
     FAILSAFE_MEMBERS("GET", "/failsafe", Access.ANYONE, Lane.DCS),
     METRICS("GET", "/metrics", Access.ANYONE, Lane.DIRECT),
-    PAGE("GET", "/regent/", Access.OPERATOR, Lane.PAGE),
-    PAGE_DATA("GET", "/regent/cluster", Access.OPERATOR, Lane.PAGE),
-    HEALTH("GET", "/regent/health", Access.OPERATOR, Lane.HEALTH),
-    NODE_HEALTH("GET", "/regent/health/node", Access.OPERATOR, Lane.HEALTH),
+    PAGE("GET", "/regent/", Access.ANYONE, Lane.PAGE),
+    PAGE_DATA("GET", "/regent/cluster", Access.VIEWER, Lane.PAGE),
+    HEALTH("GET", "/regent/health", Access.VIEWER, Lane.HEALTH),
+    NODE_HEALTH("GET", Health.NODE_PATH, Access.OPERATOR, Lane.NODE),
+
+    LOGS("GET", "/regent/logs", Access.AUTHENTICATED, Lane.HEALTH),
     EXPLAIN("GET", "/regent/explain", Access.OPERATOR, Lane.DIRECT),
     DECISIONS("GET", "/regent/decisions", Access.OPERATOR, Lane.DIRECT),
     CAUSES("GET", "/regent/history", Access.OPERATOR, Lane.DIRECT),
-    PARAMETERS("GET", "/regent/parameters", Access.OPERATOR, Lane.DIRECT),
+
     DRAIN("GET", "/regent/drain", Access.OPERATOR, Lane.DIRECT),
     SOURCE("GET", "/regent/source", Access.OPERATOR, Lane.DIRECT),
     EVENTS("GET", "/regent/events", Access.OPERATOR, Lane.STREAM),
@@ -37,6 +40,7 @@ public enum Route {
     RELOAD("POST", "/reload", Access.ADMINISTRATOR, Lane.CHANGE),
     PATCH_CONFIG("PATCH", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
     PUT_CONFIG("PUT", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
+    CHECK_CONFIG("POST", "/regent/check-config", Access.ADMINISTRATOR, Lane.CHANGE),
     FAILSAFE("POST", "/failsafe", Access.PRIMARY, Lane.FAILSAFE),
     SIGTERM("POST", "/sigterm", Access.ADMINISTRATOR, Lane.CHANGE),
     CITUS("POST", "/citus", Access.ADMINISTRATOR, Lane.CHANGE),
@@ -49,6 +53,10 @@ public enum Route {
         ANYONE,
         /** The local host, a member, or an administrator. These endpoints reveal more than health checks do. */
         OPERATOR,
+        /** An operator, or a caller with a token for the status page in place of the password. */
+        VIEWER,
+        /** An administrator, but only if the checks include a password or a client certificate. */
+        AUTHENTICATED,
         /** A caller that passes all configured checks. */
         ADMINISTRATOR,
         /** The same, but a primary whose member key has expired counts as a member. */
@@ -64,6 +72,8 @@ public enum Route {
         DCS,
         /** The checks take seconds when a machine is lost. */
         HEALTH,
+        /** Other agents wait for it in their lane HEALTH, so it must not share those threads. */
+        NODE,
         /** It blocks until the operation has ended. */
         CHANGE,
         /** The calling primary demotes itself if the response is late. */
@@ -71,7 +81,7 @@ public enum Route {
 
         /** Whether it is served while an agent that has just started waits for the DCS. */
         boolean isAlwaysOpen() {
-            return this == PAGE || this == HEALTH || this == FAILSAFE;
+            return this == PAGE || this == HEALTH || this == NODE || this == FAILSAFE;
         }
     }
 

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
@@ -39,6 +40,8 @@ public final class StatusPage {
             new File("index.html", "text/html"),
             PATH + "page.css",
             new File("page.css", "text/css"),
+            PATH + "runbook.md",
+            new File("runbook.md", "text/plain"),
             PATH + "page.js",
             new File("page.js", "text/javascript"));
 
@@ -74,6 +77,7 @@ public final class StatusPage {
         ClusterView cluster = cycle.map(Cycle::cluster).or(board::cluster).orElse(ClusterView.UNKNOWN);
         Map<String, Object> json = ClusterJson.of(cluster, local.scope());
         json.put("reported_by", local.name().value());
+        json.put("version", Agent.OWN_VERSION);
         json.put("dcs_reachable", cycle.isPresent() && cluster.reachable());
         json.put("upstreams", upstreams(cluster));
         json.put("absent", List.copyOf(cluster.absentMembers()));

@@ -50,7 +50,8 @@ class ChangeApiTest {
                         ClientCertificates.NONE),
                 new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
-                new OperationsApi(node));
+                new OperationsApi(node),
+                Map.of());
     }
 
     private static InetAddress address(String text) throws IOException {

@@ -37,7 +37,8 @@ class OperationsApiTest {
                         new ClusterLayout(FakeClusterOperations.BASE),
                         Duration.ofSeconds(20),
                         () -> {}),
-                new OperationsApi(node));
+                new OperationsApi(node),
+                Map.of());
         Reply reply = api.change(method, path, InetAddress.getLoopbackAddress(), Optional.empty(), () -> body);
         return reply.status() + " " + reply.body();
     }

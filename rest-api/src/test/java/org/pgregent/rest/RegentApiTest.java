@@ -118,14 +118,14 @@ class RegentApiTest {
     }
 
     @Test
-    void theStatusPageIsClosedToOtherHosts() throws Exception {
+    void theDataOfTheStatusPageIsClosedToOtherHosts() throws Exception {
         Caller stranger = new Caller(InetAddress.getByName("192.0.2.1"), Optional.empty(), false);
-        for (String path : List.of(StatusPage.PATH, StatusPage.PATH + "page.js", Route.PAGE_DATA.path)) {
+        for (String path : List.of(Route.HEALTH.path, Route.PAGE_DATA.path)) {
             assertThat(api.answer("GET", path, Map.of(), stranger).status())
                     .as(path)
                     .isEqualTo(403);
         }
-        assertThat(api.answer("GET", StatusPage.PATH, Map.of(), stranger).body())
+        assertThat(api.answer("GET", Route.PAGE_DATA.path, Map.of(), stranger).body())
                 .contains("restapi.authentication");
     }
 

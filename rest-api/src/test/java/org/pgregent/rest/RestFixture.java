@@ -131,7 +131,7 @@ public final class RestFixture {
                 board,
                 dcs,
                 fakePostgres,
-                Map.of(Route.DRAIN, Map::of),
+                Map.of(Route.DRAIN, request -> Map.of()),
                 List::of,
                 clock,
                 HandoverApi.over(

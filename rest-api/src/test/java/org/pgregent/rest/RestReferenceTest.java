@@ -22,8 +22,11 @@ class RestReferenceTest {
 
             An *administrator* is a caller that passes [all configured checks](rest.md#access-control-for-modifying-requests). An
             *operator* is an administrator, the local host or a member. A *primary* is an administrator whose member key may have expired.
+            A *viewer* is an operator, or has a token from `regentctl page`. *Authenticated* means an administrator with a password or
+            a client certificate.
 
-            While an agent that has just started waits for the DCS, it serves only the status page, `/regent/health` and `POST /failsafe`, and
+            While an agent that has just started waits for the DCS, it serves only the status page, `/regent/health`,
+            `/regent/logs` and `POST /failsafe`, and
             answers everything else with 503.
 
             | Endpoint | Caller | Meaning |
@@ -71,7 +74,11 @@ class RestReferenceTest {
                 "The last HA decision with its rule and inputs, why each member can or cannot become leader, the remaining lease time, and the phases of the last failover and switchover.";
             case DECISIONS -> "The last 100 distinct HA decisions, oldest first.";
             case CAUSES -> "For each timeline whose end this agent saw, the cause and the phases of the leader change.";
-            case PARAMETERS -> "The names of PostgreSQL's parameters.";
+
+            case LOGS ->
+                "The last `lines` of the agent's log, or of `?of=postgres` or `?of=pooler`. `?after=` takes the `cursor` of the previous response.";
+            case CHECK_CONFIG ->
+                "Returns the `errors` that this node finds in the proposed `parameters` and `pooler`. It changes nothing.";
             case DRAIN ->
                 "What would be in the way of a [drain](pgbouncer.md) now: poolers and, on the primary, long transactions.";
             case SOURCE ->

@@ -38,7 +38,7 @@ final class Channel implements AutoCloseable {
     /** The joining machine's first message. It is sent only after the inviter has proved that it has the pinned key. */
     record Hello(byte[] secret, Node node, byte[] publicKey) {}
 
-    /** The conditions that the joining machine must check. */
+    /** The conditions that the joining machine must check. It replies with its {@link Resources}. */
     record Offer(int postgresVersion, List<HostPort> mustReach) {}
 
     /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
@@ -63,7 +63,7 @@ final class Channel implements AutoCloseable {
 
     record Done(String text) {}
 
-    /** The reply to {@link Offer}, {@link Install}, {@link Start} and {@link Progress}. */
+    /** The reply to {@link Install}, {@link Start} and {@link Progress}. */
     record Ready() {}
 
     /** Replaces any message, and ends the conversation. */

@@ -12,13 +12,6 @@ record ClusterSettings(
     record User(String name, String password) {
         private static final User NONE = new User("", "");
 
-        /** Keeps the statements that follow out of the server log, whatever logging is configured. */
-        static final String WITHOUT_LOGGING = """
-                SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
-                SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
-                SET pg_stat_statements.track_utility = off;
-                """;
-
         /** Returns the SCRAM verifier. SQL text must not have the password, because pg_stat_activity shows it. */
         String verifier() {
             return PasswordUtil.encodeScramSha256(password.toCharArray());

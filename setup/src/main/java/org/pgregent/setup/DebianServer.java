@@ -20,6 +20,7 @@ import org.pgregent.config.schema.Secrets;
 import org.pgregent.config.source.YamlDocument;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
+import org.pgregent.pg.sql.LocalSql;
 
 /** A PostgreSQL server that Debian's tools manage, such as {@code 15/main}, which installing PostgreSQL creates. */
 record DebianServer(int version, String name, int port, boolean running, Path dataDir) {
@@ -257,7 +258,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
 
     /** Creates the agent's roles. Existing ones are dropped, because their members would become superusers. */
     void createRoles(ClusterSettings cluster) throws IOException, InterruptedException {
-        sql(ClusterSettings.User.WITHOUT_LOGGING
+        sql(LocalSql.WITHOUT_LOGGING
                 + """
                 SET client_min_messages = warning;
                 BEGIN;

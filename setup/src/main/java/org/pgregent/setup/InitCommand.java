@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.model.Conversions;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.ServerList;
@@ -27,7 +28,7 @@ import picocli.CommandLine.Option;
             "The command prints a 'regent join' command for the other machines and waits for them. When all have joined, each"
                     + " writes its configuration to /etc/pgregent and starts the service pgregent. Until then nothing is changed.",
             "",
-            "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords and synchronous replication. The machines"
+            "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords, synchronous replication, settings for its smallest node and, if PgBouncer is installed, a pooler. The machines"
                     + " must reach each other on the ports 5432, 8008, 2181, 2888 and 3888, and this one on 8007.",
             ""
         },
@@ -73,6 +74,21 @@ public final class InitCommand extends SetupCommand {
                     "With --adopt: accept that settings which seem to contain secrets become readable on port 8008.")
     private boolean publishSecrets;
 
+    @Option(
+            names = "--no-pooler",
+            description = "Do not run PgBouncer on port 6432. 'regentctl pooler enable' adds it later.")
+    private boolean noPooler;
+
+    @Option(names = "--no-tune", description = "Keep PostgreSQL's defaults for memory, WAL, logging and statistics.")
+    private boolean noTune;
+
+    @Option(
+            names = "--memory",
+            paramLabel = "SIZE",
+            description =
+                    "The memory to tune PostgreSQL for, such as 16GB. Default: that of the smallest node; unknown with --out.")
+    private Optional<String> memory = Optional.empty();
+
     @Mixin
     private Machine.Options local = new Machine.Options();
 
@@ -105,6 +121,7 @@ public final class InitCommand extends SetupCommand {
             throw new SetupException(
                     "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
         }
+        memoryBytes();
         if (out.isPresent()) {
             generate(out.get());
             return;
@@ -150,8 +167,9 @@ public final class InitCommand extends SetupCommand {
                 }
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
-                machine.install(
-                        Map.of(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, shared, Optional.of(layout.base()))));
+                machine.install(Map.of(
+                        NodeFiles.BOOTSTRAP,
+                        bootstrap(settings, shared, invitation.sharedWith(Resources.of(own, layout)), layout)));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
                     // The first quorum needs every machine, so the database keeps running until all others are up.
@@ -174,6 +192,43 @@ public final class InitCommand extends SetupCommand {
                 throw e;
             }
         }
+    }
+
+    private Optional<Long> memoryBytes() throws SetupException {
+        Optional<Long> bytes =
+                memory.flatMap(size -> Conversions.integer(size, "B")).filter(size -> size >= 256 << 20);
+        if (bytes.isEmpty() && memory.isPresent()) {
+            throw new SetupException(
+                    "--memory " + memory.get() + " is invalid: use a size such as 16GB, and at least 256MB");
+        }
+        return bytes;
+    }
+
+    /** Chooses the settings that depend on the machines, and says what it has chosen. */
+    private String bootstrap(
+            ClusterSettings settings, Map<String, Object> adopted, Resources found, NodeFiles.Layout layout)
+            throws SetupException {
+        long bytes = memoryBytes().orElse(found.memory());
+        if (found.memory() > 0 && bytes / 2 > found.memory()) {
+            throw new SetupException("--memory is far more than the " + (found.memory() >> 20)
+                    + " MB of the smallest node: omit it. Nothing was changed");
+        }
+        Map<String, Object> parameters = new Resources(bytes, found.disk(), found.statistics(), "").parameters(!noTune);
+        if (!noTune && !adopt) {
+            System.out.println(
+                    bytes == 0
+                            ? "PostgreSQL keeps its small defaults for memory. To size it, add --memory."
+                            : "Sizing PostgreSQL for %s MB of memory: shared_buffers = %s. 'regentctl show-config' shows all settings."
+                                    .formatted(bytes >> 20, parameters.get("shared_buffers")));
+        }
+        // Adding rules would give access that the adopted server has not given.
+        String obstacle = adopt
+                ? "The adopted pg_hba.conf must first admit the clients from the nodes' addresses too"
+                : found.poolerObstacle();
+        if (!noPooler && !obstacle.isEmpty()) {
+            System.out.println("The cluster gets no pooler for now. " + obstacle + ".");
+        }
+        return NodeFiles.bootstrap(settings, adopted, parameters, !noPooler && obstacle.isEmpty(), layout.bin());
     }
 
     /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
@@ -251,7 +306,13 @@ public final class InitCommand extends SetupCommand {
             Map<String, String> files =
                     files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
             if (node.equals(nodes.get(0))) {
-                files.put(NodeFiles.BOOTSTRAP, NodeFiles.bootstrap(settings, Map.of(), Optional.empty()));
+                files.put(
+                        NodeFiles.BOOTSTRAP,
+                        bootstrap(
+                                settings,
+                                Map.of(),
+                                new Resources(0, 0, true, ""),
+                                local.layout(configDir, settings.postgresVersion())));
             }
             Path own = Files.createDirectory(draft.resolve(node.name()));
             own.toFile().deleteOnExit();

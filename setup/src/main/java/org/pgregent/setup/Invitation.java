@@ -3,7 +3,6 @@ package org.pgregent.setup;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.net.Socket;
-import java.net.URI;
 import java.security.GeneralSecurityException;
 import java.security.KeyFactory;
 import java.security.MessageDigest;
@@ -11,6 +10,7 @@ import java.security.PublicKey;
 import java.security.spec.X509EncodedKeySpec;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -21,6 +21,8 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
@@ -30,6 +32,7 @@ import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.pg.clients.PoolerSettings;
 import picocli.CommandLine.Option;
 
 /**
@@ -83,6 +86,8 @@ final class Invitation implements AutoCloseable {
     private final Handshakes handshakes = new Handshakes(Duration.ofMillis(Channel.HELLO_MILLIS), Set::of);
     private final BlockingQueue<Guest> arrivals = new LinkedBlockingQueue<>();
     private final List<Guest> guests = new ArrayList<>();
+    private final Map<Node, Resources> resources = new HashMap<>();
+    private DynamicConfig running = new DynamicConfig(Map.of());
     private String progress = "";
 
     Invitation(String address, Options options, Authority ca, ClusterSettings settings)
@@ -153,7 +158,12 @@ final class Invitation implements AutoCloseable {
             admission.check(guest.node());
             List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
             nodes().forEach(other -> mustReach.addAll(other.endpoints()));
-            guest.channel().request(new Channel.Offer(settings.postgresVersion(), mustReach));
+            guest.channel().send(new Channel.Offer(settings.postgresVersion(), mustReach));
+            Resources offered = guest.channel().receive(Resources.class);
+            if (!guest.node().witness()) {
+                requireFit(offered, guest.node());
+                resources.put(guest.node(), offered);
+            }
             Channel.requireReachable(token.inviter().host(), guest.node().endpoints());
         });
     }
@@ -193,6 +203,37 @@ final class Invitation implements AutoCloseable {
             }
         }
         return nodes();
+    }
+
+    /** Admits only machines that can run this configuration. */
+    void requireFitFor(DynamicConfig config) {
+        running = config;
+    }
+
+    private void requireFit(Resources offered, Node node) throws SetupException {
+        if (PoolerSettings.of(running).enabled()
+                && PoolerSettings.of(running).port() == PoolerSettings.PORT
+                && !offered.poolerObstacle().isEmpty()) {
+            throw new SetupException(
+                    offered.poolerObstacle()
+                            + ". Every node of this cluster runs a pooler: correct that (on Debian, the package is pgbouncer), and join again");
+        }
+        Object buffers = new DynamicConfig(running.section("postgresql"))
+                .section("parameters")
+                .getOrDefault("shared_buffers", 0);
+        if (Conversions.integer(buffers, "8kB").orElse(0L) > offered.memory() / 8192) {
+            throw new SetupException(
+                    "%s has %s MB of memory, but shared_buffers is %s: use a larger machine, or lower that with 'regentctl edit-config'"
+                            .formatted(node.name(), offered.memory() >> 20, buffers));
+        }
+    }
+
+    /** Returns what this machine and all database nodes that have joined have to offer. */
+    Resources sharedWith(Resources own) {
+        return nodes().stream()
+                .filter(resources::containsKey)
+                .map(resources::get)
+                .reduce(own, Resources::sharedWith);
     }
 
     private List<Node> nodes() {
@@ -315,7 +356,7 @@ final class Invitation implements AutoCloseable {
             try {
                 ClusterState state = cluster.state();
                 if (goal.isReached(state)) {
-                    finish(summary(state, servers, api));
+                    finish(ClusterSummary.of(config, cluster, servers, settings));
                     return;
                 }
                 if (!state.members().isEmpty()) {
@@ -342,44 +383,6 @@ final class Invitation implements AutoCloseable {
                     .fail("all invited machines have already joined: to add this one, run 'regent invite' on a"
                             + " node. If you did not expect that, check the node names in 'regentctl list'");
         }
-    }
-
-    private String summary(ClusterState state, ServerList servers, String api) {
-        String roles = servers.servers().stream()
-                .map(each -> each.name() + " "
-                        + state.member(each.name())
-                                .map(member -> member.leads() ? "primary" : "standby")
-                                .orElse(each.witness() ? "witness" : "DOWN"))
-                .collect(Collectors.joining(", "));
-        String hosts = state.members().stream()
-                .flatMap(member ->
-                        member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
-                .collect(Collectors.joining(","));
-        String agents = state.members().stream()
-                .flatMap(member -> member.text("api_url").stream())
-                .map(url -> URI.create(url).getRawAuthority())
-                .collect(Collectors.joining(","));
-        return """
-
-                %s is up: %s.
-                %s
-
-                  Clients:   postgresql://%s/postgres?target_session_attrs=read-write&sslmode=verify-ca&sslrootcert=ca.crt
-                  Java:      jdbc:pgregent://%s/postgres?sslrootcert=ca.crt
-                  Status:    %s/regent/
-                  On a node: sudo -u postgres psql
-                             sudo regentctl list
-
-                The password of %s is in %s. Clients need a copy of %s.""".formatted(
-                        settings.scope(),
-                        roles,
-                        servers.tolerance(),
-                        hosts,
-                        agents,
-                        api,
-                        settings.superuser().name(),
-                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.NODE),
-                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.CA_CERTIFICATE));
     }
 
     void finish(String summary) {

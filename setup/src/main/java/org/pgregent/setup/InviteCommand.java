@@ -9,6 +9,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
@@ -53,6 +54,10 @@ public final class InviteCommand extends SetupCommand {
                 ServerList before = quorum.refresh();
                 ClusterState running =
                         connector.cluster(Optional.empty(), Optional.empty()).state();
+                connector
+                        .cluster(Optional.empty(), Optional.empty())
+                        .config()
+                        .ifPresent(shared -> invitation.requireFitFor(new DynamicConfig(shared.document())));
                 Node node = invitation
                         .gather(1, endpoints, candidate -> {
                             if (!isListed(candidate, before)

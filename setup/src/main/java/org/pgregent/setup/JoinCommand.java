@@ -60,7 +60,7 @@ public final class JoinCommand extends SetupCommand {
                 Channel.Offer offer = channel.await(Channel.Offer.class);
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
-                channel.send(new Channel.Ready());
+                channel.send(Resources.of(node, layout));
 
                 machine.install(NodeFiles.of(node, keys.getPrivate(), channel.await(Channel.Install.class), layout));
                 channel.send(new Channel.Ready());

@@ -76,6 +76,9 @@ final class LocalServer {
                         + result.output().strip() + "): if it is running, execute SELECT pg_reload_conf()");
             }
         }
+        // During a rotation, no agent runs that could reload the included pooler.
+        SetupCommand.execute(
+                "sh", "-c", "pkill -HUP -u postgres -f '^[^ ]*pgbouncer .*/pooler/pgbouncer[.]ini$' || true");
         SetupCommand.execute(
                 "sh", "-c", "! systemctl is-active --quiet pgbouncer 2>/dev/null || systemctl reload pgbouncer");
     }

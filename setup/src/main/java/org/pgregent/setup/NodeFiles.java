@@ -19,14 +19,13 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlText;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
-import org.pgregent.pg.process.DiskSpace;
+import org.pgregent.pg.clients.PoolerSettings;
 
 /** Generates the files of a node's configuration directory. */
 final class NodeFiles {
@@ -166,10 +165,14 @@ final class NodeFiles {
      * of an adopted database.
      *
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
-     * @param volume a directory on the file system that will hold the data, if that is on this machine
+     * @param parameters those of a new cluster
      */
-    static String bootstrap(ClusterSettings settings, Map<String, Object> adopted, Optional<Path> volume)
-            throws IOException {
+    static String bootstrap(
+            ClusterSettings settings,
+            Map<String, Object> adopted,
+            Map<String, Object> parameters,
+            boolean pooler,
+            Path bin) {
         // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
         // With a shorter ttl or a longer loop_wait, the primary's lease would not outlast that election.
         Map<String, Object> dcs = ordered("ttl", 9, "loop_wait", 1, "retry_timeout", 3);
@@ -178,11 +181,13 @@ final class NodeFiles {
         hba.addAll(List.of("local all all peer", "hostssl all all all scram-sha-256"));
         Map<String, Object> postgresql = ordered("use_pg_rewind", true, "pg_hba", hba);
         if (adopted.isEmpty()) {
-            // An adopted server keeps its own setting, because a limit would also invalidate the slots of its
-            // consumers.
-            postgresql.put("parameters", Map.of("max_slot_wal_keep_size", slotLimit(volume)));
+            // An adopted server keeps its settings. A limit for slots would also invalidate those of its consumers.
+            postgresql.put("parameters", parameters);
         }
         dcs.put("postgresql", postgresql);
+        if (pooler) {
+            dcs.put(PoolerSettings.KEY, Map.of("enabled", true));
+        }
         Map<String, Object> bootstrap =
                 ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
         if (adopted.isEmpty()) {
@@ -194,17 +199,15 @@ final class NodeFiles {
                             Map.of("encoding", "UTF8"),
                             Map.of("locale", "C.UTF-8"),
                             Map.of("auth", "scram-sha-256")));
+            if (parameters.containsKey("shared_preload_libraries")) {
+                // The agent appends the connection string.
+                bootstrap.put(
+                        "post_bootstrap",
+                        "'" + bin.resolve("psql") + "' -Xqc 'CREATE EXTENSION pg_stat_statements SCHEMA public'");
+            }
         }
         return "# These settings are used once, to create the cluster. Later changes need 'regentctl edit-config'.\n"
                 + yaml(Map.of("bootstrap", bootstrap));
-    }
-
-    /** Without a limit, the slot of a standby that cannot stream fills the disks of all other nodes. */
-    private static String slotLimit(Optional<Path> volume) throws IOException {
-        if (volume.isEmpty()) {
-            return "10GB";
-        }
-        return (DiskSpace.of(volume.get()).usable() / 4 >> 20) + "MB";
     }
 
     /** The agents have their own lines in pg_hba.conf, so that restricting the clients does not lock them out. */

@@ -29,6 +29,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
+import org.pgregent.pg.sql.LocalSql;
 
 /**
  * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
@@ -307,7 +308,7 @@ final class NodeRotation {
         ClusterSettings next = settings.orElseThrow();
         if (isPrimary()) {
             server.orElseThrow()
-                    .sql(ClusterSettings.User.WITHOUT_LOGGING
+                    .sql(LocalSql.WITHOUT_LOGGING
                             + "BEGIN; ALTER ROLE %s PASSWORD '%s'; ALTER ROLE %s PASSWORD '%s'; COMMIT;"
                                     .formatted(
                                             quoted(next.superuser().name(), "\""),

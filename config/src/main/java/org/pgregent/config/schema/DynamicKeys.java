@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
+import org.pgregent.pg.clients.PoolerSettings;
 
 /** The schema of the dynamic configuration, which is stored in the DCS. */
 final class DynamicKeys {
@@ -84,6 +85,13 @@ final class DynamicKeys {
                         "remote cluster to replicate from: host, port, primary_slot_name,"
                                 + " create_replica_methods, restore_command, archive_cleanup_command,"
                                 + " recovery_min_apply_delay"),
+                flag("pooler.enabled", "run the included PgBouncer on every node; see `regentctl pooler`"),
+                key(Kind.WHOLE, "pooler.port", "port of the included PgBouncer; a change disconnects its clients")
+                        .withDefault(PoolerSettings.PORT),
+                key(
+                        Kind.MAP,
+                        "pooler.parameters",
+                        "settings of the included PgBouncer: " + String.join(", ", PoolerSettings.PARAMETERS)),
                 Key.of(FlagKey.USE_SLOTS, "maintain a replication slot for each member")));
         drafts.addAll(PostgresKeys.shared());
         drafts.forEach(Key.Builder::reloads);

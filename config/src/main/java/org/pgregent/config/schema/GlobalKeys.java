@@ -251,6 +251,9 @@ final class GlobalKeys {
                                 "PgBouncer instances that this agent pauses during a drain and directs to the primary; each item has console, and target or databases_file")
                         .secret()
                         .reloads(),
+                text("regent.pgbouncer", "the PgBouncer program for `pooler.enabled`")
+                        .defaultDescription("pgbouncer in PATH or /usr/sbin")
+                        .reloads(),
                 text("regent.user", "operating system user that the agent switches to when started as root")
                         .defaultDescription("the owner of the data directory, or postgres"),
                 flag("regent.witness", "run only an embedded ZooKeeper server on this node, without PostgreSQL")

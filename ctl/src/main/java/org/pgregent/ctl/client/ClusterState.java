@@ -21,7 +21,7 @@ public record ClusterState(
 
     public record Switchover(String at, Optional<String> from, Optional<String> to) {}
 
-    static ClusterState of(
+    public static ClusterState of(
             String scope, Optional<Integer> group, Optional<String> initialize, Map<String, Object> document) {
         List<Member> members = new ArrayList<>();
         if (document.get("members") instanceof List<?> list) {

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import javax.net.ssl.HttpsURLConnection;
 import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
@@ -38,6 +39,7 @@ public final class HttpMemberApi implements MemberApi {
 
     private final ClientConfig config;
     private final boolean insecure;
+    private Optional<SSLContext> context = Optional.empty();
     private Optional<HttpClient> plain = Optional.empty();
     private Optional<HttpClient> encrypted = Optional.empty();
 
@@ -52,8 +54,8 @@ public final class HttpMemberApi implements MemberApi {
         HttpRequest.Builder request;
         try {
             URI address = URI.create(url);
-            if (method.equals("GET") && "http".equals(address.getScheme()) && address.getHost() != null) {
-                return plainGet(address, timeout);
+            if (method.equals("GET") && url.matches("(?s)https?:.*") && address.getHost() != null) {
+                return get(address, timeout);
             }
             request = RestRequests.to(address);
         } catch (IllegalArgumentException e) {
@@ -87,8 +89,11 @@ public final class HttpMemberApi implements MemberApi {
     }
 
     /** Uses HttpURLConnection, because HttpClient loads more slowly and delays the JVM's exit by 0.3 s. */
-    private Answer plainGet(URI address, Duration timeout) throws IOException {
+    private Answer get(URI address, Duration timeout) throws IOException {
         HttpURLConnection connection = (HttpURLConnection) address.toURL().openConnection();
+        if (connection instanceof HttpsURLConnection secure) {
+            secure.setSSLSocketFactory(tls().getSocketFactory());
+        }
         connection.setInstanceFollowRedirects(false);
         connection.setConnectTimeout((int) CONNECT_TIMEOUT.toMillis());
         connection.setReadTimeout((int) timeout.toMillis());
@@ -124,10 +129,17 @@ public final class HttpMemberApi implements MemberApi {
                         "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8)));
     }
 
-    private HttpClient client(boolean tls) throws IOException, CtlException {
+    private synchronized SSLContext tls() throws IOException {
+        if (context.isEmpty()) {
+            context = Optional.of(ReloadingTls.of(files()).context());
+        }
+        return context.get();
+    }
+
+    private synchronized HttpClient client(boolean tls) throws IOException, CtlException {
         if (tls) {
             if (encrypted.isEmpty()) {
-                encrypted = Optional.of(client(ReloadingTls.of(files()).context()));
+                encrypted = Optional.of(client(tls()));
             }
             return encrypted.get();
         }

@@ -51,4 +51,18 @@ public interface MemberApi {
     default Answer get(String url) throws IOException, CtlException {
         return send("GET", url, Optional.empty(), SHORT_TIMEOUT);
     }
+
+    /** Asks for the error behind the answer to a restart, whose own text is Patroni's and names no cause. */
+    default Optional<String> startFailure(String url, Answer restart) {
+        try {
+            return restart.body().equals("restart failed")
+                            && regent(url, "health/node", "details", SHORT_TIMEOUT)
+                                            .get("details")
+                                    instanceof Map<?, ?> details
+                    ? Optional.ofNullable(details.get("start_failure")).map(Object::toString)
+                    : Optional.empty();
+        } catch (CtlException runsPatroni) {
+            return Optional.empty();
+        }
+    }
 }

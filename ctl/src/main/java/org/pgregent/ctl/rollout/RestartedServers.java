@@ -77,7 +77,10 @@ public final class RestartedServers implements Nodes {
     public void renew(String node) throws CtlException {
         Answer answer = post(node, "/restart", Map.of("role", "replica"));
         if (!answer.isOk()) {
-            throw new StepFailed("the restart of " + node + " failed, " + answer.describe());
+            throw new StepFailed("the restart of " + node + " failed, "
+                    + api.startFailure(urls.getOrDefault(node, ""), answer)
+                            .map(why -> "because of " + why)
+                            .orElse(answer.describe()));
         }
         outdated.remove(node);
     }

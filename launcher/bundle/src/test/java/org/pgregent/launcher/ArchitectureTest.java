@@ -82,7 +82,7 @@ class ArchitectureTest {
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
             entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, HOST)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
-            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST_CLIENT, HEALTH)),
+            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
             entry(SETUP, List.of(HOST, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
             // Packages of the module launcher/agent.
             entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, HOST, REST, REST_CLIENT, METRICS, HEALTH)),

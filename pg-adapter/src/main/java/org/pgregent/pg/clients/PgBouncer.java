@@ -44,6 +44,8 @@ final class PgBouncer implements AutoCloseable {
     /** A load balancer may alternate between the old and the new primary until its health checks have caught up. */
     private static final int TEST_LOGINS_IN_A_ROW = 8;
 
+    private static final String READ_ONLY = " is read-only";
+
     private static final int RESUMES_BEFORE_EXIT = 4;
     private static final int RESUMES_ON_SHARED_PORT = 64;
 
@@ -164,6 +166,11 @@ final class PgBouncer implements AutoCloseable {
         Optional<Upstream> newLeader = plan.leader()
                 .filter(leader -> !draining && (needsReload || !plan.leader().equals(directedTo)));
         boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
+        if (untested && state.paused() && plan.hasSuccessor() && newLeader.isPresent()) {
+            // After the promotion, this write would wait for the disk behind a checkpoint.
+            needsReload = true;
+            writeFile(newLeader.get()).ifPresent(this::warn);
+        }
         if (untested && (state.paused() || newLeader.isPresent()) && !awaitLeader(plan)) {
             return false;
         }
@@ -366,8 +373,13 @@ final class PgBouncer implements AutoCloseable {
         for (int inARow = 0; inARow < needed; ) {
             Optional<String> failure = testLogin(plan, config.target());
             inARow = failure.isEmpty() ? inARow + 1 : 0;
-            // The wait for a successor needs no limit of its own, because the plan changes when the drain expires.
-            if (failure.isPresent() && !plan.hasSuccessor() && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
+            // These waits need no limit of their own: a drain expires, and a leader that is not promoted gives up its
+            // key.
+            boolean promoting = plan.hasSuccessor()
+                    || config.target().isEmpty()
+                            && !plan.members().isEmpty()
+                            && failure.filter(why -> why.endsWith(READ_ONLY)).isPresent();
+            if (failure.isPresent() && !promoting && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
                 warn("going on without a successful test login for pooler " + config.console() + ": " + failure.get());
                 return true;
             }
@@ -395,7 +407,7 @@ final class PgBouncer implements AutoCloseable {
             // A session survives the promotion, and further logins would slow that down. Through a load balancer,
             // however, this session may have reached any server.
             while (!writable
-                    && plan.hasSuccessor()
+                    && (plan.hasSuccessor() || !deadline.hasPassed())
                     && !plan.standbyCluster()
                     && balancer.isEmpty()
                     && isCurrent(Optional.of(plan))) {
@@ -404,7 +416,7 @@ final class PgBouncer implements AutoCloseable {
             }
             return writable || plan.standbyCluster()
                     ? Optional.empty()
-                    : Optional.of(at.host() + ":" + at.port() + " is read-only");
+                    : Optional.of(at.host() + ":" + at.port() + READ_ONLY);
         } catch (SQLException e) {
             return Optional.of(at.host() + ":" + at.port() + ": " + Connections.oneLine(e));
         }
@@ -426,7 +438,7 @@ final class PgBouncer implements AutoCloseable {
         return wanted;
     }
 
-    private Optional<String> consoleProblem() {
+    Optional<String> consoleProblem() {
         try (Connection console = console();
                 Statement statement = console.createStatement();
                 ResultSet pool = statement.executeQuery("SHOW POOLS")) {

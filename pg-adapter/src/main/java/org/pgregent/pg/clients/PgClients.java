@@ -6,7 +6,9 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.PoolerPlan;
@@ -26,6 +28,7 @@ public final class PgClients implements Clients, AutoCloseable {
                    pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND (classid, objid, objsubid) = (1919248229, 1, 2))
             FROM pg_stat_activity
             WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND application_name NOT LIKE 'Patroni%'
+              AND usename IS DISTINCT FROM 'pgregent_pooler'
             ORDER BY xact_start, backend_start""";
 
     private final LocalSql sql;
@@ -33,6 +36,10 @@ public final class PgClients implements Clients, AutoCloseable {
     private final Runnable waker;
     private Duration drainTimeout = Duration.ZERO;
     private final Map<PoolerConfig, PgBouncer> poolers = new LinkedHashMap<>();
+    private List<PoolerConfig> configured = List.of();
+    private Optional<PoolerConfig> included = Optional.empty();
+    private Optional<PoolerPlan> plan = Optional.empty();
+    private boolean closed;
 
     public PgClients(LocalSql sql, Connections connections, Runnable waker) {
         this.sql = sql;
@@ -42,17 +49,42 @@ public final class PgClients implements Clients, AutoCloseable {
 
     /** Applies the settings, at startup or after a reload. A pooler whose entry has not changed keeps its state. */
     public void configure(PoolerConfig.Drain settings) {
-        List<PgBouncer> removed;
         synchronized (this) {
             drainTimeout = settings.timeout();
+            configured = settings.poolers();
+        }
+        updatePoolers();
+    }
+
+    /** Adds or removes the {@link IncludedPooler}. */
+    void include(Optional<PoolerConfig> pooler) {
+        synchronized (this) {
+            if (included.equals(pooler)) {
+                return;
+            }
+            included = pooler;
+        }
+        updatePoolers();
+    }
+
+    synchronized Optional<PoolerPlan> plan() {
+        return plan;
+    }
+
+    private void updatePoolers() {
+        List<PgBouncer> removed;
+        synchronized (this) {
+            List<PoolerConfig> wanted = closed
+                    ? List.of()
+                    : Stream.concat(configured.stream(), included.stream()).toList();
             removed = poolers.keySet().stream()
-                    .filter(old -> !settings.poolers().contains(old))
+                    .filter(old -> !wanted.contains(old))
                     .map(poolers::get)
                     .toList();
-            poolers.keySet().retainAll(settings.poolers());
-            settings.poolers()
-                    .forEach(config -> poolers.computeIfAbsent(
-                            config, added -> new PgBouncer(added, connections, this::drainTimeout, waker)));
+            poolers.keySet().retainAll(wanted);
+            wanted.forEach(config -> poolers.computeIfAbsent(
+                    config, added -> new PgBouncer(added, connections, this::drainTimeout, waker)));
+            plan.ifPresent(this::apply);
         }
         removed.forEach(PgBouncer::close);
         waker.run();
@@ -76,8 +108,23 @@ public final class PgClients implements Clients, AutoCloseable {
     }
 
     @Override
-    public void apply(PoolerPlan plan) {
+    public synchronized void apply(PoolerPlan plan) {
+        this.plan = Optional.of(plan);
         all().forEach(pooler -> pooler.apply(plan));
+    }
+
+    /** Connects to the console of each pooler in regent.poolers, and returns a sentence for each that fails. */
+    public List<String> consoleProblems() {
+        List<PgBouncer> listed;
+        synchronized (this) {
+            listed = configured.stream()
+                    .map(poolers::get)
+                    .filter(Objects::nonNull)
+                    .toList();
+        }
+        return listed.parallelStream()
+                .flatMap(pooler -> pooler.consoleProblem().stream())
+                .toList();
     }
 
     /** Connects to each pooler, and returns a sentence for each reason why a drain would not protect its clients. */
@@ -114,6 +161,9 @@ public final class PgClients implements Clients, AutoCloseable {
     /** Resumes the poolers that this agent has paused. */
     @Override
     public void close() {
-        all().forEach(PgBouncer::close);
+        synchronized (this) {
+            closed = true;
+        }
+        updatePoolers();
     }
 }

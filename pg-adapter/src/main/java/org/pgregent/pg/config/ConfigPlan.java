@@ -123,7 +123,7 @@ public record ConfigPlan(
         parameters.put(name, config.directories().configDir().resolve(file).toString());
     }
 
-    private static void removeMalformed(Map<String, String> parameters, Consumer<String> warn) {
+    static void removeMalformed(Map<String, String> parameters, Consumer<String> warn) {
         parameters.entrySet().removeIf(entry -> {
             boolean wrong =
                     !NAME.matcher(entry.getKey()).matches() || entry.getValue().indexOf('\0') >= 0;

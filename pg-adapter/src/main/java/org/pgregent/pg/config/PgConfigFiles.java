@@ -77,6 +77,15 @@ public final class PgConfigFiles {
         return passwords.reconfigure(changed.authentication());
     }
 
+    public PgConfig config() {
+        return config;
+    }
+
+    /** Returns a sentence for each setting that was dropped or corrected when the files were last written. */
+    public List<String> warnings() {
+        return validatedPlan.map(ConfigPlan::warnings).orElse(List.of());
+    }
+
     public Path conf() {
         return conf.path();
     }

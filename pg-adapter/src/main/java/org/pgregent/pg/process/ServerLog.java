@@ -34,23 +34,28 @@ public final class ServerLog {
     private static final Pattern FAILURE = Pattern.compile("\\b(FATAL|PANIC):  ");
 
     /** A shell command that PostgreSQL quotes when it fails. It may contain a password. */
-    private static final Pattern COMMAND = Pattern.compile("(\\w_command \").*?(\"[^\"]*)?$|(command was: ).*");
+    private static final Pattern COMMAND = Pattern.compile(
+            "(\\w_command \").*?(\"[^\"]*)?$|(command was: |_command\" changed to |(?i:\\bpassword(?: e?'|=))).*");
+
+    /** The statements of clients, and their further lines. */
+    private static final Pattern STATEMENT =
+            Pattern.compile("^\t|(STATEMENT|QUERY):  |LOG:  (duration|statement|execute)");
 
     private final Path file;
     private final Path former;
     private final Path dataDir;
 
-    ServerLog(Path file, Path dataDir) {
+    public ServerLog(Path file, Path dataDir) {
         this.dataDir = dataDir;
         this.file = file;
         this.former = file.resolveSibling(file.getFileName() + ".1");
     }
 
-    Path file() {
+    public Path file() {
         return file;
     }
 
-    synchronized void begin() throws IOException {
+    public synchronized void begin() throws IOException {
         if (isLarge()) {
             Files.move(file, former, StandardCopyOption.REPLACE_EXISTING);
         }
@@ -97,17 +102,27 @@ public final class ServerLog {
         return Files.exists(file) && Files.size(file) > LIMIT_BYTES;
     }
 
+    /** Returns the file to which the server logs now. */
+    public Path currentFile() {
+        return collectorsFile().orElse(file);
+    }
+
+    /** Masks the shell commands and passwords that a line quotes. */
+    public static String masked(String line) {
+        return COMMAND.matcher(line).replaceFirst("$1$3***$2");
+    }
+
     /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
     String tail() {
-        Path latest = collectorsFile().orElse(file);
+        Path latest = currentFile();
         // The result is shown by the REST API, and the collector's file may contain the statements of clients.
-        Predicate<String> quoted = latest.equals(file) ? any -> true : FAILURE.asPredicate();
+        Predicate<String> quoted = latest.equals(file) ? STATEMENT.asPredicate().negate() : FAILURE.asPredicate();
         try (InputStream log = Files.newInputStream(latest)) {
             log.skipNBytes(Math.max(0, Files.size(latest) - TAIL_BYTES));
             List<String> lines = new String(log.readNBytes(TAIL_BYTES), StandardCharsets.ISO_8859_1)
                     .lines()
                     .filter(AFTERMATH.asPredicate().negate().and(quoted))
-                    .map(line -> COMMAND.matcher(line).replaceFirst("$1$3***$2"))
+                    .map(ServerLog::masked)
                     .toList();
             List<String> last = lines.subList(Math.max(0, lines.size() - 6), lines.size());
             return String.join(" | ", last) + " (more in " + latest + ")";

@@ -66,7 +66,8 @@ public final class Slots implements AutoCloseable {
         Map<String, Lsn> advance = new TreeMap<>(plan.advance());
         advance.keySet().removeAll(plan.logical().keySet());
         if (!plan.drop().isEmpty() || !create.isEmpty() || !advance.isEmpty()) {
-            sql.run("changing replication slots", deadline, statement -> {
+            // A standby does this in every HA cycle, and a login each time would delay its part in a switchover.
+            sql.runBeforePromotion("changing replication slots", deadline, statement -> {
                 plan.drop().forEach(name -> drop(statement, name));
                 create.forEach(name -> create(statement, name));
                 advance.forEach((name, target) -> advance(statement, name, target));

@@ -27,6 +27,13 @@ import org.slf4j.LoggerFactory;
  */
 public final class LocalSql {
 
+    /** Keeps the statements that follow out of the server log, whatever logging is configured. */
+    public static final String WITHOUT_LOGGING = """
+            SET log_statement = none; SET log_min_duration_statement = -1; SET log_min_error_statement = panic;
+            SET log_min_duration_sample = -1; SET log_transaction_sample_rate = 0;
+            SET pg_stat_statements.track_utility = off;
+            """;
+
     private static final Logger LOG = LoggerFactory.getLogger(LocalSql.class);
 
     private static final Duration SHORT_TIMEOUT = Duration.ofSeconds(10);

@@ -2,71 +2,121 @@ package org.pgregent.rest.health;
 
 import static org.pgregent.rest.health.Finding.warning;
 
+import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.stream.Collectors;
-import org.pgregent.core.agent.StatusBoard.Cycle;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StandbyCluster;
-import org.pgregent.core.race.Candidate;
-import org.pgregent.core.race.Eligibility;
-import org.pgregent.core.race.Objection;
+import org.pgregent.core.model.SyncSettings;
+import org.pgregent.pg.observe.CommitProbe.State;
 import org.pgregent.rest.health.Finding.Check;
-import org.pgregent.rest.health.NodeReport.Fact;
 import org.pgregent.rest.status.FailsafeStatus;
 
-/** The checks of the cluster as a whole. They use only the last HA cycle and the reports of the members, and do no I/O. */
+/** Turns a {@link Survey} into findings, one for each cause. It does no I/O. */
 final class ClusterChecks {
 
-    /** The consequence of a failure of the leader's machine, and the finding if an operator would then be needed. */
-    private record Outlook(String sentence, Optional<Finding> finding) {
-        Outlook(String sentence) {
-            this(sentence, Optional.empty());
-        }
-    }
+    private static final Duration CLOCK_OFFSET_MAX = Duration.ofSeconds(5);
 
-    private final Cycle cycle;
+    /** While no node commits, these findings are mere effects. */
+    private static final Set<Check> EFFECTS_OF_AN_OUTAGE = EnumSet.of(
+            Check.AGENT, Check.REPLICATION, Check.LAG, Check.POOLER, Check.LOGIN, Check.WRAPAROUND, Check.BACKUP);
+
+    private final Survey survey;
     private final ClusterView cluster;
-    private final Settings settings;
-    private final Map<NodeName, NodeReport> reports;
 
-    /** @param reports the members that were asked. One that runs Patroni has no report, and is judged by its member key. */
-    ClusterChecks(Cycle cycle, Map<NodeName, NodeReport> reports) {
-        this.cycle = cycle;
-        this.cluster = cycle.cluster();
-        this.settings = cycle.settings();
-        this.reports = reports;
+    ClusterChecks(Survey survey) {
+        this.survey = survey;
+        this.cluster = survey.cluster();
     }
 
-    String outlook() {
-        return assess().sentence();
-    }
-
-    List<Finding> findings() {
-        List<Finding> findings = new ArrayList<>();
-        if (!cluster.reachable()) {
-            // The member keys are out of date, so nothing is concluded from them.
-            return List.of(new Finding(
-                    Check.DCS,
-                    !isInFailsafeMode(),
-                    "%s cannot reach the DCS: %s"
-                            .formatted(cycle.node().name(), cluster.error().orElse("no answer")),
-                    "Start the DCS servers, and check the network"));
+    /** Returns the findings, the most important first. */
+    List<Finding> findings(Instant now) {
+        boolean down = survey.serving().isEmpty();
+        List<Finding> findings = new ArrayList<>(keptCommits());
+        if (!down) {
+            findings.addAll(survey.hasDcs() ? members() : List.of(dcs(survey, false)));
         }
-        if (settings.paused()) {
-            boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
-                    || cluster.leaderMember()
-                                    .flatMap(this::report)
-                                    .filter(report -> report.facts().contains(Fact.CANNOT_LEAD))
-                                    .isPresent()
-                            && cluster.members().stream().anyMatch(ClusterChecks::streams);
+        Set<String> explained = findings.stream()
+                .map(Finding::about)
+                .filter(name -> !name.isEmpty())
+                .map(name -> NodeName.describing(name).slotName())
+                .collect(Collectors.toSet());
+        survey.reports().values().stream()
+                .flatMap(report -> report.findings().stream())
+                .filter(finding -> finding.about().isEmpty()
+                        || !explained.contains(
+                                NodeName.describing(finding.about()).slotName()))
+                .filter(finding -> !down || !EFFECTS_OF_AN_OUTAGE.contains(finding.check()))
+                .forEach(findings::add);
+        if (!down && findings.stream().allMatch(finding -> finding.check().compareTo(Check.FAILOVER) > 0)) {
+            withoutSynchronousStandby().or(Forecast.of(survey)::finding).ifPresent(findings::add);
+        }
+        if (survey.serving().size() > 1) {
+            findings.add(
+                    new Finding(
+                            Check.LEADER,
+                            true,
+                            Finding.list(survey.serving(), "and") + " each accept writes",
+                            "Stop the agent and PostgreSQL on the one that 'regentctl list' does not show as the leader, and copy its data directory: its agent would discard its commits"));
+        }
+        findings.addAll(NodeChecks.witnesses(survey.dcs(), cluster, now));
+        findings.addAll(clocks());
+        Stream.of(
+                        pendingRestart(),
+                        alterSystem(),
+                        versions(
+                                "agent",
+                                member -> Optional.of(
+                                        member.runsPgregent()
+                                                ? "pgregent " + member.fields().get("regent_version")
+                                                : "Patroni " + member.fields().get("version")),
+                                "Finish the upgrade, and restart the old agents"),
+                        versions(
+                                "PostgreSQL",
+                                member -> Optional.ofNullable(survey.reports().get(member.name()))
+                                        .flatMap(NodeReport::postgres),
+                                "Install the same version everywhere, then run 'regentctl restart --rolling'"))
+                .flatMap(Optional::stream)
+                .forEach(findings::add);
+        findings.sort(Comparator.comparing(Finding::severity).thenComparing(Finding::check));
+        return Stream.concat(
+                        down ? Stream.of(Outage.of(survey).cause()) : Stream.empty(),
+                        findings.stream().distinct())
+                .toList();
+    }
+
+    static Finding dcs(Survey survey, boolean down) {
+        boolean failsafe = survey.cycle()
+                .filter(last -> FailsafeStatus.of(last, last.atNanos()).active())
+                .isPresent();
+        boolean ownPrimary = survey.serving().contains(survey.me());
+        return new Finding(
+                Check.DCS,
+                down || !failsafe && (ownPrimary || survey.lacksMajority()),
+                survey.me() + " cannot reach the DCS"
+                        + (survey.lost().isEmpty() ? "" : ", and " + Survey.doNotAnswer(survey.lost()))
+                        + (failsafe && !down ? "; failsafe mode keeps the primary running" : ""),
+                "Check the DCS servers and the network; 'regentctl logs " + survey.me() + "' shows the error");
+    }
+
+    private List<Finding> members() {
+        List<Finding> findings = new ArrayList<>();
+        boolean paused = survey.cycle().orElseThrow().settings().paused();
+        boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
+                || survey.serving().stream().anyMatch(survey.silent()::contains);
+        if (paused) {
             findings.add(
                     unattended
                             ? warning(
@@ -78,109 +128,170 @@ final class ClusterChecks {
                                     "The cluster is paused",
                                     "Run 'regentctl resume' after the maintenance"));
         }
-        if (cluster.leader().isEmpty()) {
-            findings.add(new Finding(
-                    Check.LEADER,
-                    true,
-                    "The cluster has no leader",
-                    "Run 'regentctl explain -m MEMBER' to see why a member is not elected"));
+        Set<String> lost = survey.lost();
+        for (String name : lost) {
+            State server = survey.servers().getOrDefault(NodeName.describing(name), State.STOPPED);
+            if (server == State.STOPPED) {
+                findings.add(warning(
+                                Check.ABSENT_MEMBER,
+                                name + " does not answer",
+                                "Start " + name
+                                        + (survey.isEmbedded()
+                                                ? " or, if it is gone for good, run 'regentctl remove-node " + name
+                                                        + "'"
+                                                : ""))
+                        .about(name));
+            } else if (!paused || server != State.COMMITS) {
+                findings.add(new Finding(
+                                Check.AGENT,
+                                server == State.COMMITS,
+                                "The agent of " + name + " does not answer, although its PostgreSQL does",
+                                "Start that agent, or let " + survey.me() + " reach its port")
+                        .about(name));
+            }
         }
-        cluster.absentMembers()
-                .forEach(
-                        name -> findings.add(
-                                warning(
-                                        Check.ABSENT_MEMBER,
-                                        name
-                                                + " is absent: its machine or its agent is down, or it cannot reach the DCS",
-                                        "Start its agent, and read its log. If it is gone for good, run 'regentctl remove-node', or wait for member_slots_ttl")));
-        cluster.members().forEach(member -> replication(member).ifPresent(findings::add));
-        if (settings.sync().isOn()
-                && cluster.leader().isPresent()
-                && !cluster.isStandbyCluster()
-                && voters().stream().noneMatch(ClusterChecks::streams)) {
-            findings.add(new Finding(
-                    Check.SYNCHRONOUS_STANDBY,
-                    settings.sync().strict(),
-                    "There is no synchronous standby, so commits "
-                            + (settings.sync().strict() ? "wait" : "exist only on the primary"),
-                    "Bring back a standby that has neither the tag nosync nor nofailover"));
-        }
-        assess().finding().ifPresent(findings::add);
-        List<String> pending = cluster.members().stream()
-                .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
-                .map(member -> member.name().value())
+        List<String> cutOff = survey.reports().keySet().stream()
+                .filter(name -> cluster.member(name).isEmpty())
+                .map(NodeName::value)
                 .toList();
-        if (!pending.isEmpty()) {
-            findings.add(warning(
-                    Check.PENDING_RESTART,
-                    "Changed parameters wait for a restart of " + String.join(", ", pending),
-                    "Run 'regentctl restart CLUSTER --rolling --pending'"));
-        }
-        versions(
-                        "agent",
-                        member -> Optional.of(
-                                member.runsPgregent()
-                                        ? "pgregent " + member.fields().get("regent_version")
-                                        : "Patroni " + member.fields().get("version")),
-                        "Finish the upgrade, and restart the old agents")
-                .ifPresent(findings::add);
-        versions(
-                        "PostgreSQL",
-                        member -> report(member).flatMap(NodeReport::postgres),
-                        "Install the same version everywhere, then run 'regentctl restart CLUSTER --rolling'")
-                .ifPresent(findings::add);
+        cutOff.forEach(name -> findings.add(warning(
+                        Check.ABSENT_MEMBER,
+                        name + " is not registered in the DCS",
+                        "Run 'regentctl logs " + name + "'")
+                .about(name)));
+        survey.idleDcsServersBeside(
+                        Stream.concat(lost.stream(), cutOff.stream()).toList())
+                .forEach(address -> findings.add(warning(
+                        Check.DCS_SERVER,
+                        "The DCS server %s is down or has no quorum%s"
+                                .formatted(
+                                        address,
+                                        survey.spareDcsServers() == 0
+                                                ? ", and the DCS would not survive another failure"
+                                                : ""),
+                        survey.isEmbedded()
+                                ? "Start the agent or witness on that machine"
+                                : "Start it, and check the network")));
+        cluster.members().stream()
+                .filter(member -> !lost.contains(member.name().value())
+                        && !member.fields().containsKey(MemberView.KEEPS_COMMITS))
+                .forEach(member -> replication(member).ifPresent(findings::add));
         return findings;
     }
 
-    private Optional<NodeReport> report(MemberView member) {
-        return Optional.ofNullable(reports.get(member.name()));
+    private Optional<Finding> replication(MemberView member) {
+        NodeName name = member.name();
+        State state = survey.state(name);
+        boolean hasUpstream = !cluster.isLeader(name)
+                || survey.cycle()
+                        .flatMap(last -> last.settings().standbyCluster())
+                        .flatMap(StandbyCluster::source)
+                        .isPresent();
+        Optional<String> problem = state == State.STOPPED || state == State.HANGS
+                ? Optional.of(survey.whyStopped(name))
+                : Optional.of(name + " does not stream WAL")
+                        .filter(any -> state == State.STANDBY
+                                && hasUpstream
+                                && !member.tags().noStream()
+                                && !Survey.streams(member));
+        return problem.map(text -> warning(
+                        Check.REPLICATION,
+                        text,
+                        "Run 'regentctl logs " + name + (state == State.STOPPED ? "'" : " --postgres'"))
+                .about(name.value()));
     }
 
-    private boolean isInFailsafeMode() {
-        return FailsafeStatus.of(cycle, cycle.atNanos()).active();
-    }
-
-    /** Returns the synchronous standbys that are still members. */
-    private List<MemberView> voters() {
+    /** Such a node has the only copy of some commits, so the remedy does not offer to discard them. */
+    private List<Finding> keptCommits() {
         return cluster.members().stream()
-                .filter(member -> cluster.bindingSync(settings)
-                        .filter(sync -> sync.isVoter(member.name()))
-                        .isPresent())
+                .filter(member -> member.fields().containsKey(MemberView.KEEPS_COMMITS))
+                .map(member -> new Finding(
+                                Check.KEPT_COMMITS,
+                                true,
+                                "%s has commits that the %s lacks, so it keeps its data and stays stopped"
+                                        .formatted(member.name(), cluster.isStandbyCluster() ? "source" : "primary"),
+                                "Decide which commits count (after-a-restore.md). To continue with its own, run '%s'"
+                                        .formatted(
+                                                cluster.isStandbyCluster()
+                                                        ? "regentctl promote-cluster"
+                                                        : "regentctl failover --candidate " + member.name()
+                                                                + " --accept-data-loss"))
+                        .about(member.name().value()))
                 .toList();
     }
 
-    private Optional<Finding> replication(MemberView member) {
-        boolean leads = cluster.isLeader(member.name());
-        String remedy = "Run 'regentctl explain -m %s', and read PostgreSQL's log there".formatted(member.name());
-        if (member.fields().containsKey(MemberView.KEEPS_COMMITS)) {
-            return Optional.of(new Finding(
-                    Check.KEPT_COMMITS,
-                    true,
-                    "%s has commits that the %s lacks, so it keeps its data and stays stopped"
-                            .formatted(member.name(), cluster.isStandbyCluster() ? "source" : "primary"),
-                    "To continue with its commits, run '%s'. To discard them, run 'regentctl reinit CLUSTER %s'"
-                            .formatted(
-                                    cluster.isStandbyCluster()
-                                            ? "regentctl promote-cluster"
-                                            : "regentctl failover --candidate " + member.name() + " --accept-data-loss",
-                                    member.name())));
-        }
-        if (!member.isRunning()) {
-            return Optional.of(new Finding(
-                    leads ? Check.LEADER : Check.REPLICATION,
-                    leads,
-                    "The state of PostgreSQL on %s is '%s'".formatted(member.name(), member.state()),
-                    remedy));
-        }
-        boolean hasUpstream = leads
-                ? settings.standbyCluster().flatMap(StandbyCluster::source).isPresent()
-                : cluster.leader().isPresent();
-        return hasUpstream && !member.tags().noStream() && !streams(member)
-                ? Optional.of(warning(
-                        Check.REPLICATION,
-                        member.name() + " does not stream WAL",
-                        remedy + ". If it lacks WAL that no server has any more, run 'regentctl reinit'"))
-                : Optional.empty();
+    private Optional<Finding> withoutSynchronousStandby() {
+        SyncSettings sync = survey.cycle().orElseThrow().settings().sync();
+        return Optional.of(new Finding(
+                        Check.SYNCHRONOUS_STANDBY,
+                        sync.strict(),
+                        "There is no synchronous standby, so commits "
+                                + (sync.strict() ? "wait" : "exist only on the primary"),
+                        "Add a standby that has neither the tag nosync nor nofailover"))
+                .filter(any -> sync.isOn()
+                        && !cluster.isStandbyCluster()
+                        && cluster.activeSync()
+                                .filter(key -> !key.voters().isEmpty())
+                                .isEmpty());
+    }
+
+    private Optional<Finding> pendingRestart() {
+        return Optional.of(cluster.members().stream()
+                        .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
+                        .map(member -> member.name().value())
+                        .toList())
+                .filter(names -> !names.isEmpty())
+                .map(names -> warning(
+                        Check.PENDING_RESTART,
+                        "Changed parameters wait for a restart of " + String.join(", ", names),
+                        "Run 'regentctl restart --rolling --pending'"));
+    }
+
+    /** The clock in the middle counts as right, so that all agents name the same node. */
+    private List<Finding> clocks() {
+        Map<NodeName, Long> offsets = new TreeMap<>();
+        survey.reports().forEach((name, report) -> report.number(NodeReport.CLOCK_OFFSET)
+                .ifPresent(millis -> offsets.put(name, millis)));
+        long median = offsets.values().stream()
+                .sorted()
+                .skip(offsets.size() / 2)
+                .findFirst()
+                .orElse(0L);
+        return offsets.entrySet().stream()
+                .filter(node -> Math.abs(node.getValue() - median) > CLOCK_OFFSET_MAX.toMillis())
+                .map(node -> warning(
+                        Check.CLOCK,
+                        "The clock of %s is %s %s the others"
+                                .formatted(
+                                        node.getKey(),
+                                        Finding.time(Duration.ofMillis(node.getValue() - median)
+                                                .abs()),
+                                        node.getValue() > median ? "ahead of" : "behind"),
+                        "Run 'timedatectl set-ntp true' on every node"))
+                .toList();
+    }
+
+    /** ALTER SYSTEM is not replicated, but a clone copies it, so only differences matter. */
+    private Optional<Finding> alterSystem() {
+        Map<NodeName, Map<?, ?>> altered = new TreeMap<>();
+        survey.reports().forEach((name, report) -> {
+            if (report.details().get(NodeReport.ALTERED) instanceof Map<?, ?> values) {
+                altered.put(name, values);
+            }
+        });
+        List<String> differences = altered.entrySet().stream()
+                .flatMap(node -> node.getValue().entrySet().stream()
+                        .filter(value -> !altered.values().stream()
+                                .allMatch(other -> other.entrySet().contains(value)))
+                        .filter(value -> survey.state(node.getKey()) != State.READ_ONLY)
+                        .map(value -> value.getKey() + " on " + node.getKey()))
+                .toList();
+        return Optional.of(differences)
+                .filter(any -> !any.isEmpty())
+                .map(all -> warning(
+                        Check.SETTINGS,
+                        "A failover would change what ALTER SYSTEM has set: " + String.join(", ", all),
+                        "Set it with 'regentctl edit-config -p', and run ALTER SYSTEM RESET there"));
     }
 
     private Optional<Finding> versions(String program, Function<MemberView, Optional<String>> version, String remedy) {
@@ -199,88 +310,5 @@ final class ClusterChecks {
                                                 .map(entry -> entry.getKey() + " on " + entry.getValue())
                                                 .collect(Collectors.joining(", "))),
                         remedy));
-    }
-
-    private Outlook assess() {
-        String failure = "If the " + (cluster.isStandbyCluster() ? "standby leader" : "primary") + " fails now, ";
-        String nobody = failure + "no standby takes over, because ";
-        if (!cluster.reachable()) {
-            return new Outlook(failure + "a standby takes over only if it can reach the DCS, which "
-                    + cycle.node().name() + " cannot"
-                    + (isInFailsafeMode() ? "; failsafe mode keeps the primary running" : ""));
-        } else if (cluster.leader().isEmpty()) {
-            return new Outlook("The cluster has no leader");
-        } else if (settings.paused()) {
-            return new Outlook(nobody + "the cluster is paused");
-        }
-        List<MemberView> candidates =
-                cluster.members().stream().filter(this::isCandidate).toList();
-        // An election in quorum mode needs the answers of enough standbys in the /sync key.
-        int needed = cluster.bindingSync(settings)
-                .filter(sync -> !cluster.isStandbyCluster())
-                .map(sync -> sync.quorum() + 1)
-                .orElse(0);
-        if (candidates.isEmpty() || voters().stream().filter(this::answers).count() < needed) {
-            return new Outlook(
-                    nobody + (candidates.isEmpty() ? "none is eligible" : "too few synchronous standbys are running"),
-                    Optional.of(warning(
-                            Check.FAILOVER,
-                            "No standby could take over",
-                            "Add or repair a standby. 'regentctl explain' shows why each member is not eligible")));
-        }
-        if (leaderHas(Fact.HOLDS_DCS_MAJORITY)) {
-            return new Outlook(
-                    nobody + "the DCS would lose its majority with that machine",
-                    Optional.of(warning(
-                            Check.FAILOVER,
-                            "The DCS has no majority without the leader's machine",
-                            "Run at least three DCS servers; a witness can be the third")));
-        }
-        return new Outlook("%s%s takes over after about %d s%s"
-                .formatted(
-                        failure,
-                        candidates.stream().map(member -> member.name().value()).collect(Collectors.joining(" or ")),
-                        settings.ttl().toSeconds(),
-                        cluster.isStandbyCluster() ? "" : " and " + loss(needed > 0)));
-    }
-
-    private String loss(boolean synchronous) {
-        if (!synchronous) {
-            return "the latest commits may be lost, because replication is asynchronous";
-        }
-        return leaderHas(Fact.LOWERS_SYNCHRONOUS_COMMIT)
-                ? "commits may be lost where synchronous_commit is lowered"
-                : "no commit is lost";
-    }
-
-    private boolean leaderHas(Fact fact) {
-        return cluster.leaderMember()
-                .flatMap(this::report)
-                .filter(report -> report.facts().contains(fact))
-                .isPresent();
-    }
-
-    private static boolean streams(MemberView member) {
-        return member.isRunning() && member.replicationState().equals(Optional.of("streaming"));
-    }
-
-    private boolean answers(MemberView member) {
-        return member.isRunning()
-                && report(member)
-                        .filter(report -> report.facts().contains(Fact.CANNOT_LEAD))
-                        .isEmpty();
-    }
-
-    /** The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag. */
-    private boolean isCandidate(MemberView member) {
-        boolean lags = reports.values().stream()
-                .anyMatch(report -> report.lagging().contains(member.name().value()));
-        return !cluster.isLeader(member.name())
-                && answers(member)
-                && !cycle.failsafeBars(member.name())
-                && Eligibility.objection(Candidate.of(member), cluster, settings)
-                        .filter(objection -> objection.clause() != Objection.Clause.LAGGING || !streams(member) || lags)
-                        .isEmpty()
-                && (cluster.isStandbyCluster() || cluster.bindingSync(settings).isEmpty() || voters().contains(member));
     }
 }

@@ -2,155 +2,218 @@ package org.pgregent.rest.health;
 
 import java.net.http.HttpResponse;
 import java.time.Duration;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
-import java.util.stream.Stream;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.pgregent.core.agent.StatusBoard;
-import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.Clock;
-import org.pgregent.rest.health.Finding.Check;
+import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.pg.observe.CommitProbe;
+import org.pgregent.pg.observe.CommitProbe.State;
+import org.pgregent.pg.observe.Diagnostics;
+import org.pgregent.rest.status.LastCommit;
 
-/**
- * Collects the findings of this node and of the other members. The checks run only on request and on a thread of their
- * own, because a failing disk can block them forever. Thread-safe.
- */
+/** Checks this node and asks the other members, on request. An answer takes little more than three seconds at most. Thread-safe. */
 public final class Health {
 
-    public static final String PATH = "/regent/health";
-    public static final String NODE_PATH = PATH + "/node";
+    public static final String NODE_PATH = "/regent/health/node";
 
-    private static final Duration AGE_MAX = Duration.ofSeconds(1);
+    private static final Duration AGE_MAX = Duration.ofMillis(500);
     private static final Duration METRICS_AGE_MAX = Duration.ofSeconds(5);
-    private static final Duration NODE_TIMEOUT = Duration.ofSeconds(6);
-    private static final Duration MEMBER_TIMEOUT = NODE_TIMEOUT.plusSeconds(1);
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration MEMBER_TIMEOUT = BackgroundCheck.TIMEOUT.plusMillis(500);
+
+    /** If nobody has asked for longer, a problem may have ended and begun again. */
+    private static final Duration UNWATCHED_MAX = Duration.ofMinutes(2);
+
+    private static final Pattern FATAL = Pattern.compile("(?s).*\\b((?:FATAL|PANIC): .*?)(?: \\| .*| \\(more in .*)?");
 
     private final NodeName name;
     private final StatusBoard board;
     private final Clock clock;
-    private final NodeChecks checks;
+    private final Diagnostics diagnostics;
     private final BiFunction<String, Duration, CompletableFuture<HttpResponse<String>>> get;
-    private volatile Optional<NodeReport> last = Optional.empty();
-    private Optional<CompletableFuture<NodeReport>> run = Optional.empty();
-    private long startNanos;
+    private final BackgroundCheck<NodeReport> checks;
+    private final BackgroundCheck<CommitProbe.Result> commits;
+    private final BackgroundCheck<List<Dcs.Server>> dcsServers;
+    private final EarlierCycles earlier = new EarlierCycles();
+    private final LastCommit lastCommit = new LastCommit();
+    private Optional<Long> firstProblemNanos = Optional.empty();
+    private long lastProblemNanos;
 
     /** @param get sends a GET request to another member, and fails if there is no response within the timeout */
     public Health(
             NodeName name,
             StatusBoard board,
             Clock clock,
-            NodeChecks checks,
+            NodeChecks node,
+            Diagnostics diagnostics,
+            Dcs dcs,
             BiFunction<String, Duration, CompletableFuture<HttpResponse<String>>> get) {
         this.name = name;
         this.board = board;
         this.clock = clock;
-        this.checks = checks;
+        this.diagnostics = diagnostics;
         this.get = get;
+        this.checks = new BackgroundCheck<>(
+                () -> node.run(board.last(), clock.wall()),
+                NodeReport.failed("The checks on " + name + " did not finish", "Check its disks and its load"));
+        this.commits = new BackgroundCheck<>(
+                () -> diagnostics.commits(board.last().map(cycle -> cycle.node().postgres()), QUERY_TIMEOUT),
+                new CommitProbe.Result(State.HANGS));
+        this.dcsServers = new BackgroundCheck<>(() -> dcs.servers(QUERY_TIMEOUT), List.of());
+        board.onCycle(earlier::onCycle);
+        board.onCycle(lastCommit::onCycle);
     }
 
-    /** Returns the response to {@link #PATH}. It needs no DCS, because the last known members are asked directly. */
+    /** Returns the state of the cluster. It needs no DCS, because the last known members are asked directly. */
     public Map<String, Object> ofCluster() {
-        Optional<Cycle> cycle = board.last();
-        Map<NodeName, CompletableFuture<NodeReport>> asked = new LinkedHashMap<>();
-        asked.put(name, own(AGE_MAX));
-        board.cluster().stream()
-                .flatMap(cluster -> cluster.members().stream())
-                .filter(member -> member.runsPgregent() && !member.name().equals(name))
-                .forEach(member -> member.apiUrl().ifPresent(url -> asked.put(member.name(), ask(member.name(), url))));
-        Map<NodeName, NodeReport> reports = new LinkedHashMap<>();
-        asked.forEach((member, report) -> reports.put(member, report.join()));
-        List<Finding> findings = findings(cycle, reports);
-        Map<String, Object> json = new LinkedHashMap<>();
-        json.put("status", findings.isEmpty() ? "ok" : findings.get(0).critical() ? "critical" : "warning");
-        json.put(
-                "if_primary_fails",
-                cycle.map(known -> new ClusterChecks(known, reports).outlook())
-                        .orElse("If the primary fails now, " + name
-                                + " cannot take over, because it has not reached the DCS since it started"));
-        json.put("problems", findings.stream().map(Finding::toJson).toList());
-        json.put("reported_by", name.value());
-        return json;
+        Map<NodeName, MemberView> members = members();
+        CompletableFuture<List<Dcs.Server>> dcs = dcsServers.result(AGE_MAX);
+        Map<NodeName, CompletableFuture<Optional<NodeReport>>> agents = new TreeMap<>();
+        Map<NodeName, CompletableFuture<Optional<State>>> servers = new TreeMap<>();
+        members.forEach((member, key) -> {
+            if (member.equals(name)) {
+                agents.put(member, own().thenApply(Optional::of));
+            } else {
+                key.apiUrl()
+                        .filter(any -> key.runsPgregent() || !key.fields().containsKey("version"))
+                        .ifPresent(url -> agents.put(member, ask(member, url)));
+                servers.put(
+                        member,
+                        askServer(
+                                key, agents.getOrDefault(member, CompletableFuture.completedFuture(Optional.empty()))));
+            }
+        });
+        Map<NodeName, NodeReport> reports = new TreeMap<>();
+        Set<NodeName> silent = new TreeSet<>();
+        Map<NodeName, State> states = new TreeMap<>();
+        agents.forEach((member, answer) ->
+                answer.join().ifPresentOrElse(report -> reports.put(member, report), () -> silent.add(member)));
+        reports.forEach((member, report) -> report.commits().ifPresent(state -> states.put(member, state)));
+        servers.keySet().removeAll(states.keySet());
+        servers.forEach((member, answer) -> answer.join().ifPresent(state -> states.put(member, state)));
+        Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join());
+        List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
+        return HealthJson.of(survey, findings, degradedFor(findings));
     }
 
     /** Returns the response to {@link #NODE_PATH}. */
     public Map<String, Object> ofNode() {
-        return own(AGE_MAX).join().toJson();
+        return own().join().toJson();
     }
 
     /** Returns the findings without waiting and without asking other members. This node's are those of the previous run. */
     public List<Finding> known() {
-        CompletableFuture<NodeReport> next = own(METRICS_AGE_MAX);
-        Optional<NodeReport> report = next.isDone() ? Optional.of(next.join()) : last;
-        return findings(board.last(), report.map(own -> Map.of(name, own)).orElse(Map.of()));
+        Map<NodeName, NodeReport> reports = checks.known(METRICS_AGE_MAX)
+                .map(report -> Map.of(name, report))
+                .orElse(Map.of());
+        // The previous run may be from before a change of roles, so it counts only for a primary that was blocked.
+        Map<NodeName, State> states = commits.known(METRICS_AGE_MAX)
+                .map(CommitProbe.Result::state)
+                .filter(state ->
+                        !Set.of(State.COMMITS, State.STANDBY, State.STOPPED).contains(state))
+                .map(state -> Map.of(name, state))
+                .orElse(Map.of());
+        return new ClusterChecks(new Survey(
+                        name,
+                        board.last(),
+                        members(),
+                        reports,
+                        Set.of(),
+                        states,
+                        dcsServers.known(METRICS_AGE_MAX).orElse(List.of())))
+                .findings(clock.wall());
     }
 
-    /** Returns all findings, the critical ones first. */
-    private List<Finding> findings(Optional<Cycle> cycle, Map<NodeName, NodeReport> reports) {
-        List<Finding> ofCluster = cycle.map(known -> new ClusterChecks(known, reports).findings())
-                .orElse(List.of(new Finding(
-                        Check.DCS,
-                        true,
-                        "The agent of " + name + " is waiting for the DCS",
-                        "Start the DCS servers, and read the agent's log")));
-        return Stream.concat(
-                        ofCluster.stream(), reports.values().stream().flatMap(report -> report.findings().stream()))
-                .distinct()
-                .sorted(Comparator.comparing((Finding finding) -> !finding.critical())
-                        .thenComparing(Finding::check))
-                .toList();
+    /** Returns PostgreSQL's last fatal error in the message of a failed start, or else the whole message. */
+    private static String fatalLine(String failure) {
+        Matcher line = FATAL.matcher(failure);
+        return line.matches() ? line.group(1) : failure;
     }
 
-    /** Starts the checks, unless they are running or have started recently. The result arrives within the timeout. */
-    private synchronized CompletableFuture<NodeReport> own(Duration ageMax) {
-        if (run.isEmpty() || run.get().isDone() && clock.monotonicNanos() - startNanos > ageMax.toNanos()) {
-            startNanos = clock.monotonicNanos();
-            run = Optional.of(CompletableFuture.supplyAsync(this::runChecks, work -> {
-                Thread thread = new Thread(work, "health-checks");
-                thread.setDaemon(true);
-                thread.start();
-            }));
-        }
-        return run.get()
-                .copy()
-                .orTimeout(NODE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                .exceptionally(failure -> NodeReport.failed(
-                        "The checks on %s did not finish: %s".formatted(name, cause(failure)),
-                        "Check its disks and its load"))
-                .whenComplete((report, failure) -> last = Optional.of(report));
+    private synchronized Optional<Duration> degradedFor(List<Finding> findings) {
+        long now = clock.monotonicNanos();
+        Optional<Long> since = firstProblemNanos.filter(any -> now - lastProblemNanos < UNWATCHED_MAX.toNanos());
+        firstProblemNanos = findings.stream().allMatch(finding -> finding.severity() == Finding.Severity.NOTICE)
+                ? Optional.empty()
+                : Optional.of(since.orElse(now));
+        lastProblemNanos = now;
+        return earlier.incompleteFor(now).or(() -> since.map(first -> Duration.ofNanos(now - first)));
     }
 
-    private NodeReport runChecks() {
-        try {
-            return checks.run(board.last(), clock.wall());
-        } catch (InterruptedException e) {
-            throw new CompletionException(e);
-        }
+    /** An agent that has started during an outage knows the others only from the /failsafe key. */
+    private Map<NodeName, MemberView> members() {
+        Map<NodeName, MemberView> members = earlier.members();
+        board.cluster().ifPresent(cluster -> cluster.failsafeMap()
+                .apiUrls()
+                .forEach((member, url) -> members.computeIfAbsent(
+                        NodeName.describing(member),
+                        unseen -> new MemberView(unseen, Map.of("api_url", url), Optional.empty(), ""))));
+        members.putIfAbsent(name, new MemberView(name, Map.of(), Optional.empty(), ""));
+        return members;
     }
 
-    private CompletableFuture<NodeReport> ask(NodeName member, String apiUrl) {
-        String url = apiUrl.replaceFirst("/patroni/?$", "") + NODE_PATH;
-        return get.apply(url, MEMBER_TIMEOUT)
-                .thenApply(response -> Json.object(response.body())
+    private CompletableFuture<NodeReport> own() {
+        return commits.result(AGE_MAX).thenCombine(checks.result(AGE_MAX), (probe, report) -> {
+            Map<String, Object> more = new TreeMap<>(Map.of(
+                    NodeReport.COMMITS,
+                    probe.state().name(),
+                    NodeReport.TIME,
+                    clock.wall().toEpochMilli(),
+                    NodeReport.CLOCK_OFFSET,
+                    0));
+            lastCommit
+                    .ago(clock.monotonicNanos())
+                    .ifPresent(ago -> more.put(
+                            NodeReport.WITHOUT_COMMIT,
+                            Math.max(ago.toSeconds(), probe.atLeast().toSeconds())));
+            board.last()
+                    .ifPresent(cycle ->
+                            more.put(NodeReport.DECISION, cycle.decision().because()));
+            earlier.startFailure().ifPresent(why -> more.put(NodeReport.START_FAILURE, fatalLine(why)));
+            return report.with(more);
+        });
+    }
+
+    /** The result is empty if the agent does not answer. */
+    private CompletableFuture<Optional<NodeReport>> ask(NodeName member, String apiUrl) {
+        return get.apply(apiUrl.replaceFirst("/patroni/?$", "") + NODE_PATH, MEMBER_TIMEOUT)
+                .thenApply(response -> Optional.of(Json.object(response.body())
                         .flatMap(NodeReport::fromJson)
+                        .map(report -> report.with(Map.of(
+                                NodeReport.CLOCK_OFFSET,
+                                report.number(NodeReport.TIME)
+                                        .map(time -> time - clock.wall().toEpochMilli())
+                                        .orElse(0L))))
                         .orElseGet(() -> NodeReport.failed(
-                                "%s was not checked, because %s returned status %d"
-                                        .formatted(member, url, response.statusCode()),
-                                "Run 'regentctl health' on that node")))
-                .exceptionally(failure -> NodeReport.failed(
-                        "The agent of %s does not answer at %s: %s".formatted(member, url, cause(failure)),
-                        "Check that it runs, and that " + name + " can reach its port",
-                        NodeReport.Fact.CANNOT_LEAD));
+                                "%s was not checked, because its agent returned status %d"
+                                        .formatted(member, response.statusCode()),
+                                "Run 'regentctl health' on that node"))))
+                .exceptionally(noAnswer -> Optional.empty());
     }
 
-    private static Throwable cause(Throwable failure) {
-        return failure instanceof CompletionException && failure.getCause() != null ? failure.getCause() : failure;
+    /** PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time. */
+    private CompletableFuture<Optional<State>> askServer(
+            MemberView member, CompletableFuture<Optional<NodeReport>> agent) {
+        return agent.copy()
+                .completeOnTimeout(
+                        Optional.empty(), MEMBER_TIMEOUT.minus(QUERY_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS)
+                .thenApplyAsync(
+                        report -> report.flatMap(NodeReport::commits).or(() -> member.asUpstream()
+                                .flatMap(server -> diagnostics.stateOf(server, QUERY_TIMEOUT))),
+                        BackgroundCheck.THREADS)
+                .completeOnTimeout(Optional.of(State.STOPPED), MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
     }
 }

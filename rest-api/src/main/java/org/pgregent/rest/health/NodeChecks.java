@@ -24,20 +24,23 @@ import java.util.stream.Stream;
 import org.pgregent.config.Renewal;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.pg.clients.IncludedPooler;
+import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.observe.Diagnostics;
+import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.rest.health.Finding.Check;
 import org.pgregent.rest.health.NodeReport.Fact;
 
-/** The checks that only a node itself can make. They query PostgreSQL, the file system and the DCS servers, and may block. */
+/** The checks that only a node itself can make. They query PostgreSQL, the file system and the poolers, and may block. */
 public final class NodeChecks {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
@@ -46,6 +49,8 @@ public final class NodeChecks {
     private static final int CERTIFICATE_CRITICAL_DAYS = 7;
     private static final int DISK_WARNING_PERCENT = 10;
     private static final int DISK_CRITICAL_PERCENT = 3;
+    private static final long XID_AGE_WARNING = 1_500_000_000;
+    private static final long XID_AGE_CRITICAL = 2_000_000_000;
     private static final long LAG_MIN = 1 << 20;
 
     /** The default of wal_keep_size. A slot that retains less WAL costs nothing. */
@@ -59,7 +64,8 @@ public final class NodeChecks {
     private final Path dataDir;
     private final Supplier<Map<String, Object>> configuration;
     private final Diagnostics diagnostics;
-    private final Dcs dcs;
+    private final PgClients clients;
+    private final IncludedPooler pooler;
 
     /** @param configuration returns the current local configuration, which names certificate files */
     public NodeChecks(
@@ -67,99 +73,159 @@ public final class NodeChecks {
             Path dataDir,
             Supplier<Map<String, Object>> configuration,
             Diagnostics diagnostics,
-            Dcs dcs) {
+            PgClients clients,
+            IncludedPooler pooler) {
         this.name = name;
         this.dataDir = dataDir;
         this.configuration = configuration;
         this.diagnostics = diagnostics;
-        this.dcs = dcs;
+        this.clients = clients;
+        this.pooler = pooler;
     }
 
     NodeReport run(Optional<Cycle> cycle, Instant now) throws InterruptedException {
-        List<Finding> findings = new ArrayList<>();
-        List<Dcs.Server> servers = dcs.servers(TIMEOUT);
-        findings.addAll(dcsServers(servers));
-        cycle.ifPresent(last -> findings.addAll(witnesses(servers, last.cluster(), now)));
-        cycle.flatMap(this::hangingDisk).ifPresent(findings::add);
-        disk(findings);
+        Map<String, Long> lagging = cycle.map(NodeChecks::lagging).orElse(Map.of());
+        NodeReport report = new NodeReport(
+                new ArrayList<>(),
+                Optional.empty(),
+                EnumSet.noneOf(Fact.class),
+                List.copyOf(lagging.keySet()),
+                new TreeMap<>());
+        List<Finding> findings = report.findings();
+        disk(report);
+        poolers(report);
+        diagnostics
+                .ignoredSettings()
+                .forEach(why -> findings.add(warning(
+                        Check.SETTINGS,
+                        "A setting is not in effect: " + why,
+                        "Correct it with 'regentctl edit-config', or in the node's file")));
+        lagging.forEach((standby, bytes) -> findings.add(warning(
+                        Check.LAG,
+                        "%s has not received %s of WAL from %s".formatted(standby, size(bytes), name),
+                        "Check its disk and the network")
+                .about(standby)));
         Set<Path> certificates =
                 new TreeSet<>(certificateFiles(configuration.get()).toList());
-        Optional<PostgresView> running = cycle.map(last -> last.node().postgres())
-                .filter(postgres -> postgres.process() == PostgresView.Process.RUNNING);
-        Optional<String> version = Optional.empty();
-        Set<Fact> facts = EnumSet.noneOf(Fact.class);
-        Map<String, Long> lagging = cycle.map(NodeChecks::lagging).orElse(Map.of());
-        lagging.forEach((standby, bytes) -> findings.add(warning(
-                Check.LAG,
-                "%s has not received %s of WAL from %s".formatted(standby, size(bytes), name),
-                "Check its disk and the network")));
-        if (running.isPresent()) {
-            findings.addAll(slots(name, running.get()));
-            findings.addAll(disconnected(cycle.get()));
-            try {
-                Diagnostics.Server server = diagnostics.server(TIMEOUT);
-                version = Optional.of(server.version());
-                server.certificate().map(dataDir::resolve).ifPresent(certificates::add);
-                archive(name, server).ifPresent(findings::add);
-                replay(name, cycle.get(), server.delaysReplay()).ifPresent(findings::add);
-                server.untrustedPlugins()
-                        .ifPresent(plugins -> findings.add(warning(
-                                Check.SLOT,
-                                "Logical slots on %s cannot be read, because it does not trust their output plug-ins"
-                                        .formatted(name),
-                                "Add %s to output_plugin_libraries".formatted(plugins))));
-                if (server.lowersSynchronousCommit()) {
-                    facts.add(Fact.LOWERS_SYNCHRONOUS_COMMIT);
-                }
-            } catch (PostgresException e) {
-                findings.add(warning(
-                        Check.LOGIN,
-                        "The agent of %s cannot query PostgreSQL: %s".formatted(name, e.getMessage()),
-                        "Check postgresql.authentication.superuser, pg_hba.conf and the number of connections"));
-            }
-        }
+        Optional<Cycle> running =
+                cycle.filter(last -> last.node().postgres().process() == PostgresView.Process.RUNNING);
+        Optional<Diagnostics.Server> server = running.isPresent() ? server(running.get(), report) : Optional.empty();
+        server.flatMap(Diagnostics.Server::certificate).map(dataDir::resolve).ifPresent(certificates::add);
         certificates.forEach(file -> certificate(name, file, now).ifPresent(findings::add));
-        boolean guarded =
-                cycle.filter(last -> last.node().guard().allowsLeading()).isPresent();
-        if (running.isPresent() && !guarded) {
-            findings.add(warning(
-                    Check.AGENT,
-                    name + " cannot become the leader, because its guard or watchdog does not work",
-                    "Read its log"));
+        Optional<Finding> obstacle = running.flatMap(this::obstacle);
+        obstacle.ifPresent(findings::add);
+        if (running.isEmpty() || obstacle.isPresent()) {
+            report.facts().add(Fact.CANNOT_LEAD);
         }
-        long serving = servers.stream().filter(Dcs.Server::serving).count();
-        boolean hostsOne = servers.stream().anyMatch(server -> server.embedded() && server.serving());
-        if (hostsOne && serving - 1 <= servers.size() / 2) {
-            facts.add(Fact.HOLDS_DCS_MAJORITY);
+        if (new DynamicConfig(configuration.get()).section("zookeeper").containsKey("embedded")) {
+            report.facts().add(Fact.HOSTS_DCS_SERVER);
         }
-        Optional<String> obstacle = running.flatMap(postgres -> postgres.sync().obstacle());
-        obstacle.ifPresent(why -> findings.add(warning(
-                Check.FAILOVER,
-                name + " cannot be promoted, because it is " + why,
-                "Correct postgresql.auto.conf there")));
-        if (running.isEmpty() || !guarded || obstacle.isPresent()) {
-            facts.add(Fact.CANNOT_LEAD);
-        }
-        return new NodeReport(findings, version, facts, List.copyOf(lagging.keySet()));
+        return new NodeReport(
+                findings, server.map(Diagnostics.Server::version), report.facts(), report.lagging(), report.details());
     }
 
-    /** The text does not name this node, so that the same finding from several members is shown once. */
-    static List<Finding> dcsServers(List<Dcs.Server> servers) {
-        long spare = servers.stream().filter(Dcs.Server::serving).count() - (servers.size() / 2 + 1);
-        return servers.stream()
-                .filter(server -> !server.serving())
-                .map(server -> warning(
-                        Check.DCS_SERVER,
-                        "The DCS server %s is down or has no quorum%s"
-                                .formatted(
-                                        server.address(),
-                                        spare == 0 ? ", and the DCS would not survive another failure" : ""),
-                        "Start it, or the agent that contains it, and check the network"))
-                .toList();
+    private Optional<Finding> obstacle(Cycle cycle) {
+        return cycle.node().guard().allowsLeading()
+                ? cycle.node()
+                        .postgres()
+                        .sync()
+                        .obstacle()
+                        .map(why -> warning(
+                                Check.FAILOVER,
+                                name + " cannot be promoted, because it is " + why,
+                                "Correct postgresql.auto.conf there"))
+                : Optional.of(warning(
+                        Check.AGENT,
+                        name + " cannot become the leader, because its guard or watchdog does not work",
+                        "Run 'regentctl logs " + name + "'"));
+    }
+
+    private Optional<Diagnostics.Server> server(Cycle cycle, NodeReport report) throws InterruptedException {
+        List<Finding> findings = report.findings();
+        findings.addAll(slots(name, cycle.node().postgres()));
+        findings.addAll(disconnected(cycle));
+        try {
+            Diagnostics.Server server = diagnostics.server(TIMEOUT);
+            archive(name, server).ifPresent(findings::add);
+            replay(name, cycle, server.delaysReplay()).ifPresent(findings::add);
+            server.untrustedPlugins()
+                    .ifPresent(plugins -> findings.add(warning(
+                            Check.SLOT,
+                            "Logical slots on %s cannot be read, because it does not trust their output plug-ins"
+                                    .formatted(name),
+                            "Add %s to output_plugin_libraries".formatted(plugins))));
+            if (server.lowersSynchronousCommit()) {
+                report.facts().add(Fact.LOWERS_SYNCHRONOUS_COMMIT);
+            }
+            report.details().put(NodeReport.ALTERED, server.altered());
+            if (cycle.node().postgres().isPrimary()) {
+                wraparound(server.xidAge()).ifPresent(findings::add);
+                server.readOnlyDatabases()
+                        .ifPresent(names -> findings.add(Finding.notice(
+                                Check.SETTINGS,
+                                "default_transaction_read_only is on in " + names,
+                                "If that is not intended, reset it with ALTER DATABASE")));
+                if (server.hasInvalidRules()) {
+                    findings.add(warning(
+                            Check.SETTINGS,
+                            "pg_hba.conf has an error, so the previous rules are still in effect",
+                            "Find it in the view pg_hba_file_rules, and correct it with 'regentctl edit-config'"));
+                }
+                report.details().put(NodeReport.BACKUP, server.archives() ? "WAL is archived" : "none");
+                if (!server.archives()) {
+                    findings.add(Finding.notice(
+                            Check.BACKUP,
+                            "WAL is not archived, so no backup can undo a mistake such as DROP TABLE",
+                            "See backup.md"));
+                }
+            }
+            return Optional.of(server);
+        } catch (PostgresException e) {
+            findings.add(warning(
+                            Check.LOGIN,
+                            "The agent of %s cannot query PostgreSQL: %s".formatted(name, e.getMessage()),
+                            "Check postgresql.authentication.superuser, pg_hba.conf and the number of connections")
+                    .about(name.value()));
+            return Optional.empty();
+        }
+    }
+
+    static Optional<Finding> wraparound(long age) {
+        return age < XID_AGE_WARNING
+                ? Optional.empty()
+                : Optional.of(new Finding(
+                        Check.WRAPAROUND,
+                        age >= XID_AGE_CRITICAL,
+                        "Writes stop in about %d million transactions, to prevent a wraparound of their IDs"
+                                .formatted((Integer.MAX_VALUE - age) / 1_000_000),
+                        Outage.VACUUM));
+    }
+
+    private void poolers(NodeReport report) {
+        clients.consoleProblems().forEach(why -> report.findings()
+                .add(warning(Check.POOLER, "A pooler does not work: " + why, "Start it, or correct regent.poolers")));
+        pooler.status().ifPresent(status -> {
+            status.problem()
+                    .ifPresentOrElse(
+                            why -> report.findings()
+                                    .add(warning(
+                                            Check.POOLER,
+                                            "The pooler of %s does not work: %s".formatted(name, why),
+                                            "Remove that cause, or read 'regentctl logs %s --pooler'".formatted(name))),
+                            () -> report.details().put(NodeReport.POOLER_PORT, status.port()));
+            if (!status.refusedLines().isEmpty()) {
+                report.findings()
+                        .add(Finding.notice(
+                                Check.POOLER,
+                                "The pooler cannot enforce line %s of pg_hba.conf, and refuses the clients that depend on it"
+                                        .formatted(Finding.list(status.refusedLines(), "and")),
+                                "Let them use PostgreSQL's own port"));
+            }
+        });
     }
 
     /** A witness has no REST API, so the others check the certificate that its DCS server presents. */
-    private List<Finding> witnesses(List<Dcs.Server> servers, ClusterView cluster, Instant now) {
+    static List<Finding> witnesses(List<Dcs.Server> servers, ClusterView cluster, Instant now) {
         return servers.stream()
                 .filter(server -> !server.embedded())
                 .flatMap(server -> server.certificate().stream())
@@ -183,31 +249,20 @@ public final class NodeChecks {
                         .formatted(where));
     }
 
-    private Optional<Finding> hangingDisk(Cycle cycle) {
-        return cycle.decision()
-                .memory()
-                .leader()
-                .stuckFor(new Now(cycle.atNanos(), cycle.wall(), 0))
-                .map(
-                        time -> new Finding(
-                                Check.DISK,
-                                true,
-                                "The primary %s cannot write WAL, so no transaction commits".formatted(name),
-                                "Check its volume. A standby takes over after primary_start_timeout; 'regentctl failover' does not wait"));
-    }
-
-    private void disk(List<Finding> findings) {
+    private void disk(NodeReport report) {
+        List<Finding> findings = report.findings();
         Set<Long> seen = new HashSet<>();
         for (Path directory : List.of(dataDir, dataDir.resolve("pg_wal"))) {
             try {
                 DiskSpace space = DiskSpace.of(directory);
                 if (Files.exists(directory) && seen.add(space.device())) {
+                    report.details().putIfAbsent(NodeReport.DISK_FREE, space.usable());
                     disk(name, directory, space.used(), space.usable()).ifPresent(findings::add);
                 }
             } catch (IOException e) {
                 findings.add(warning(
                         Check.DISK,
-                        "%s cannot read the free space of %s: %s".formatted(name, directory, e),
+                        "%s cannot read the free space of %s: %s".formatted(name, directory, DataDirectory.reason(e)),
                         "Check the file system"));
             }
         }
@@ -239,12 +294,12 @@ public final class NodeChecks {
                         "The replication slot %s on %s has lost its WAL".formatted(slot.name(), name),
                         "Drop the slot, and initialize its consumer again"));
             } else if (retained > (unused ? UNUSED_SLOT_BYTES : SLOT_BYTES)) {
-                findings.add(
-                        warning(
+                findings.add(warning(
                                 Check.SLOT,
                                 "The %sreplication slot %s on %s retains %s of WAL"
                                         .formatted(unused ? "inactive " : "", slot.name(), name, size(retained)),
-                                "Let its consumer catch up, or drop the slot and remove it from 'slots' with 'regentctl edit-config'"));
+                                "Let its consumer catch up, or drop the slot and remove it from 'slots' with 'regentctl edit-config'")
+                        .about(slot.name()));
             }
         }
         return findings;
@@ -259,7 +314,8 @@ public final class NodeChecks {
                                         name,
                                         server.archiveFails() ? "fails" : "is behind",
                                         server.archiveDelay().toSeconds()),
-                        "Read PostgreSQL's log and repair archive_command, before pg_wal fills the disk"))
+                        "Repair archive_command before pg_wal fills the disk; 'regentctl logs %s --postgres' shows its errors"
+                                .formatted(name)))
                 : Optional.empty();
     }
 
@@ -290,10 +346,11 @@ public final class NodeChecks {
                         && postgres.replicas().stream().noneMatch(standby -> standby.applicationName()
                                 .equals(member.name().value())))
                 .map(member -> warning(
-                        Check.REPLICATION,
-                        "%s does not stream WAL: it has no connection to %s".formatted(member.name(), name),
-                        "Check its WAL receiver and the network, or run 'regentctl restart CLUSTER %s'"
-                                .formatted(member.name())))
+                                Check.REPLICATION,
+                                "%s does not stream WAL: it has no connection to %s".formatted(member.name(), name),
+                                "Check its WAL receiver and the network, or run 'regentctl restart %s'"
+                                        .formatted(member.name()))
+                        .about(member.name().value()))
                 .toList();
     }
 

@@ -5,8 +5,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.pg.observe.CommitProbe;
 
 /**
  * The result of one node's own checks.
@@ -14,27 +17,65 @@ import java.util.stream.Stream;
  * @param postgres the version of the running PostgreSQL server, such as 17.4
  * @param facts those that affect a failover
  * @param lagging the standbys of this node that exceed maximum_lag_on_failover
+ * @param details further values by the names of this class's constants; any of them may be missing
  */
-record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> facts, List<String> lagging) {
+record NodeReport(
+        List<Finding> findings,
+        Optional<String> postgres,
+        Set<Fact> facts,
+        List<String> lagging,
+        Map<String, Object> details) {
+
+    static final String COMMITS = "commits";
+    static final String WITHOUT_COMMIT = "seconds_without_commit";
+    static final String DECISION = "decision";
+    static final String START_FAILURE = "start_failure";
+    static final String TIME = "time";
+    static final String CLOCK_OFFSET = "clock_offset";
+    static final String ALTERED = "altered";
+    static final String DISK_FREE = "disk_free";
+    static final String POOLER_PORT = "pooler_port";
+    static final String BACKUP = "backup";
 
     private static final int FINDINGS_MAX = 100;
 
     enum Fact {
-        /** PostgreSQL is not running, no guard could stop it, or the agent does not answer. */
+        /** PostgreSQL is not running, or no guard could stop it. */
         CANNOT_LEAD,
-        /** The DCS would lose its majority without the server that is embedded in this agent. */
-        HOLDS_DCS_MAJORITY,
+        /** This agent contains a DCS server. */
+        HOSTS_DCS_SERVER,
         /** Some or all commits do not wait until a standby has flushed them. */
         LOWERS_SYNCHRONOUS_COMMIT
     }
 
     /** Returns the report of a member that could not be checked. */
-    static NodeReport failed(String problem, String remedy, Fact... facts) {
+    static NodeReport failed(String problem, String remedy) {
         return new NodeReport(
                 List.of(Finding.warning(Finding.Check.AGENT, problem, remedy)),
                 Optional.empty(),
-                Set.of(facts),
-                List.of());
+                Set.of(),
+                List.of(),
+                Map.of());
+    }
+
+    NodeReport with(Map<String, Object> more) {
+        Map<String, Object> all = new TreeMap<>(details);
+        all.putAll(more);
+        return new NodeReport(findings, postgres, facts, lagging, all);
+    }
+
+    Optional<String> text(String detail) {
+        return Optional.ofNullable(details.get(detail)).map(Object::toString);
+    }
+
+    Optional<Long> number(String detail) {
+        return details.get(detail) instanceof Number number ? Optional.of(number.longValue()) : Optional.empty();
+    }
+
+    Optional<CommitProbe.State> commits() {
+        return Stream.of(CommitProbe.State.values())
+                .filter(state -> state.name().equals(details.get(COMMITS)))
+                .findFirst();
     }
 
     Map<String, Object> toJson() {
@@ -43,6 +84,7 @@ record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> f
         postgres.ifPresent(version -> json.put("postgres", version));
         json.put("facts", facts.stream().map(Fact::name).toList());
         json.put("lagging", lagging);
+        json.put("details", details);
         return json;
     }
 
@@ -58,7 +100,8 @@ record NodeReport(List<Finding> findings, Optional<String> postgres, Set<Fact> f
                         Stream.of(Fact.values())
                                 .filter(fact -> texts(json.get("facts")).contains(fact.name()))
                                 .collect(Collectors.toSet()),
-                        texts(json.get("lagging"))))
+                        texts(json.get("lagging")),
+                        new DynamicConfig(json).section("details")))
                 : Optional.empty();
     }
 

@@ -13,6 +13,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.rest.status.LastCommit;
 
 /**
  * Measures the phases of the last failover and switchover from this agent's HA cycles. The timings are exact for the
@@ -31,7 +32,7 @@ public final class LeaderChangeTimings {
 
     /**
      * A completed leader change. {@code from} equals {@code to} if the same node became leader again. {@code phases}
-     * holds the duration of each step, such as checkpoint, stop, without_leader and promote.
+     * holds the duration of each step, such as detection, checkpoint, stop, without_leader and promote.
      */
     public record LeaderChange(Kind kind, String from, String to, Instant began, Map<String, Duration> phases) {
 
@@ -75,6 +76,7 @@ public final class LeaderChangeTimings {
     }
 
     private final NodeName me;
+    private final LastCommit lastCommit = new LastCommit();
     private volatile Map<Kind, LeaderChange> last = Map.of();
     private Optional<String> leader = Optional.empty();
     private Optional<ChangeInProgress> inProgress = Optional.empty();
@@ -89,6 +91,7 @@ public final class LeaderChangeTimings {
 
     /** Returns the leader change that this cycle has completed, if any. */
     public Optional<LeaderChange> onCycle(Cycle cycle) {
+        lastCommit.onCycle(cycle);
         ClusterView cluster = cycle.cluster();
         if (!cluster.reachable()) {
             return Optional.empty();
@@ -122,6 +125,12 @@ public final class LeaderChangeTimings {
     private void enter(String phase, Cycle cycle) {
         if (inProgress.isEmpty()) {
             inProgress = leader.map(from -> new ChangeInProgress(from, cycle, phase));
+            // If the member key has expired too, writes ended long before the leader key did.
+            inProgress
+                    .filter(change -> cycle.cluster().members().stream()
+                            .noneMatch(member -> member.name().value().equals(change.from)))
+                    .ifPresent(change -> change.phases.put(
+                            "detection", lastCommit.ago(cycle.atNanos()).orElseThrow()));
         } else {
             inProgress.get().enter(phase, cycle);
         }

@@ -67,7 +67,7 @@ public final class RegentMetrics {
         text.metric(health, "gauge", "Result of each health check on this node: 0 ok, 1 warning, 2 critical.");
         for (Finding.Check check : Finding.Check.values()) {
             int severity = source.findings().stream()
-                    .filter(finding -> finding.check() == check)
+                    .filter(finding -> finding.check() == check && finding.severity() != Finding.Severity.NOTICE)
                     .mapToInt(finding -> finding.critical() ? 2 : 1)
                     .max()
                     .orElse(0);

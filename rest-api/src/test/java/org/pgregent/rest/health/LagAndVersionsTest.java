@@ -55,22 +55,53 @@ class LagAndVersionsTest {
 
     @Test
     void aMissingLeaderIsCritical() {
-        assertThat(new ClusterChecks(cycle(AGENT, 0), Map.of()).findings())
+        assertThat(findings(cycle(AGENT, 0), Map.of()))
                 .filteredOn(Finding::critical)
                 .extracting(Finding::problem)
                 .contains("The cluster has no leader");
     }
 
+    @Test
+    void theClockThatDiffersIsNamedEvenIfItIsThisNodes() {
+        NodeReport ahead = report("17.4").with(Map.of(NodeReport.CLOCK_OFFSET, 7_200_000));
+        assertThat(findings(
+                        cycle(AGENT, 0),
+                        Map.of(
+                                N1,
+                                ahead.with(Map.of(NodeReport.CLOCK_OFFSET, 0)),
+                                N2,
+                                ahead,
+                                new NodeName("n3"),
+                                ahead)))
+                .filteredOn(finding -> finding.check() == Finding.Check.CLOCK)
+                .extracting(Finding::problem)
+                .containsExactly("The clock of n1 is 2 h behind the others");
+    }
+
+    @Test
+    void aWraparoundIsAnnounced() {
+        assertThat(NodeChecks.wraparound(200_000_000)).isEmpty();
+        assertThat(NodeChecks.wraparound(2_047_000_000)
+                        .filter(Finding::critical)
+                        .orElseThrow()
+                        .problem())
+                .contains("100 million transactions");
+    }
+
     private static List<String> versions(Map<String, Object> agent, String postgres) {
-        return new ClusterChecks(cycle(agent, 0), Map.of(N1, report("17.4"), N2, report(postgres)))
-                .findings().stream()
-                        .map(Finding::problem)
-                        .filter(problem -> problem.contains("versions"))
-                        .toList();
+        return findings(cycle(agent, 0), Map.of(N1, report("17.4"), N2, report(postgres))).stream()
+                .map(Finding::problem)
+                .filter(problem -> problem.contains("versions"))
+                .toList();
+    }
+
+    private static List<Finding> findings(Cycle cycle, Map<NodeName, NodeReport> reports) {
+        return new ClusterChecks(new Survey(N1, Optional.of(cycle), Map.of(), reports, Set.of(), Map.of(), List.of()))
+                .findings(cycle.wall());
     }
 
     private static NodeReport report(String postgres) {
-        return new NodeReport(List.of(), Optional.of(postgres), Set.of(), List.of());
+        return new NodeReport(List.of(), Optional.of(postgres), Set.of(), List.of(), Map.of());
     }
 
     private static Replica replica(String name, long lag) {

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -48,7 +49,12 @@ class NodeChecksTest {
                                 false,
                                 Duration.ofMinutes(1),
                                 false,
-                                Optional.empty())))
+                                Optional.empty(),
+                                true,
+                                0,
+                                Map.of(),
+                                Optional.empty(),
+                                false)))
                 .isEmpty();
         assertThat(NodeChecks.archive(
                                 NAME,
@@ -59,7 +65,12 @@ class NodeChecksTest {
                                         false,
                                         Duration.ofMinutes(6),
                                         false,
-                                        Optional.empty()))
+                                        Optional.empty(),
+                                        true,
+                                        0,
+                                        Map.of(),
+                                        Optional.empty(),
+                                        false))
                         .orElseThrow()
                         .problem())
                 .isEqualTo("WAL archiving on n1 is behind; the oldest file has waited for 360 s");

@@ -631,7 +631,7 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     /** Stops the writers and checks their writes. {@link #close} does that, unless the test has done it. */
-    void stopWriters() throws DemoException, InterruptedException, IOException {
+    public void stopWriters() throws DemoException, InterruptedException, IOException {
         if (writing) {
             writing = false;
             writers.forEach(DirectWriter::stop);

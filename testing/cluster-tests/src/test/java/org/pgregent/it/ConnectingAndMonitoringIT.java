@@ -94,7 +94,7 @@ class ConnectingAndMonitoringIT {
         app.start(connecting(MULTI_HOST), "CREATE TABLE notes ()").succeeds();
         for (IsolatedMachine node : nodes) {
             await(node, "sudo -u postgres psql app", "TABLE notes", "0 rows");
-            node.run(connecting("pgbouncer.ini") + connecting("keepalived.conf"));
+            node.run(connecting("keepalived.conf"));
             // The reload is asynchronous, and the restart must find the new address.
             await(
                     node,
@@ -102,7 +102,7 @@ class ConnectingAndMonitoringIT {
                     "SELECT name FROM pg_settings WHERE pending_restart",
                     "listen_addresses");
         }
-        primary().run(connecting("--rolling"));
+        primary().run(connecting("--rolling") + connecting("pooler enable"));
         app.run(connecting("examples/haproxy")
                 + connecting("pgpool.conf")
                 + new DocPage("monitoring.md", root).block("check config"));
@@ -116,9 +116,9 @@ class ConnectingAndMonitoringIT {
         for (IsolatedMachine node : nodes) {
             node.run("""
                     cp %s/cluster/%s/* /etc/pgregent
-                    echo 'regent: {drain_timeout: 20}' >/etc/pgregent/slow.yml
+                    echo 'regent: {drain_timeout: 20, pgbouncer: %s}' >/etc/pgregent/slow.yml
                     cd /etc/pgregent && chown root:postgres * && chmod 600 ca.key && chmod 640 *.yml *.crt node.key
-                    systemctl start pgregent""".formatted(app.directory, node.name));
+                    systemctl start pgregent""".formatted(app.directory, node.name, InitFiles.currentPgBouncer()));
         }
         awaitTwoStandbys();
     }

@@ -216,6 +216,7 @@ class FailsafeIT {
                 "a read-only former primary", () -> harness.isInRecovery(leader).orElse(false));
         System.out.printf("MEASURED failsafe: read-only %.1f s after a member was killed%n", (demoted - since) / 1e9);
         harness.awaitInLog(leader, "demoted self because DCS is not accessible and I was a leader");
+        Headline.awaitDown(harness, leader, "cannot reach the DCS");
         dcs.thaw();
         harness.start(replica);
     }

@@ -168,7 +168,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         if (!initialized) {
             return;
         }
-        node(1).run("regent init --out /mnt/shared/cluster --postgres-version 15"
+        node(1).run("regent init --out /mnt/shared/cluster --postgres-version 15 --no-pooler"
                 + machines.stream()
                         .map(machine -> " --node " + machine.name + "=" + machine.address)
                         .collect(Collectors.joining()));

@@ -108,7 +108,7 @@ class HealthIT {
         awaitHealthOutput(
                 primary,
                 0,
-                "If the primary fails now, n\\d or n\\d takes over after about \\d+ s and no commit is lost.\nNo problems were found.\n");
+                "OK: n. is the primary, and n. and n. are streaming.\nIf n. fails now, n. or n. takes over after about \\d+ s, and no commit is lost.\n");
         assertThat(ctl(primary, 0, "version", "demo", "--extended"))
                 .containsPattern("n1: Patroni 4.1.5 PostgreSQL \\S+ \\(pgregent ");
 
@@ -117,20 +117,21 @@ class HealthIT {
         awaitHealthOutput(
                 other,
                 1,
-                "If the primary fails now, .*\nWARNING: The DCS server %s is down.*\nWARNING: %s is absent.*Start its agent.*\nWARNING: The DCS has no majority.*\n"
-                        .formatted(other.at(other.quorum().client()), other.name()));
-        assertThat(ctl(primary, 0, "explain")).contains("The DCS server");
-        assertThat(onTerminal("list")).contains("The DCS server", other.name() + " is absent");
+                "DEGRADED: .* %s does not answer. Start %1$s .*\nIf n. fails now, no standby takes over.*\n"
+                        .formatted(other.name()));
+        harness.await("the member key to expire", () -> String.valueOf(harness.getJson(primary, "/regent/explain"))
+                .contains(other.name() + " does not answer"));
+        assertThat(onTerminal("list")).contains("DEGRADED", other.name() + " does not answer");
         assertThat(onTerminal("version demo")).contains("(pgregent ");
         assertThat(harness.client().get(primary, "/metrics").orElseThrow().body())
-                .contains("check=\"dcs_server\"} 1", "check=\"absent_member\"} 1", "check=\"disk\"} 0");
+                .contains("check=\"dcs_server\"} 0", "check=\"absent_member\"} 1", "check=\"disk\"} 0");
 
         harness.killAgentAndPostgres(standby);
-        awaitReport(primary, "cannot reach the DCS");
-        awaitHealthOutput(primary, 2, "\\{\"status\": \"critical\".*only if it can reach the DCS.*\n", "-f", "json");
+        Headline.awaitDown(harness, primary, "n. and n. do not answer, and n. alone is no majority. Start n. or n.");
+        awaitHealthOutput(primary, 2, "\\{\"state\": \"DOWN\".*\n", "-f", "json");
 
         harness.killAgentAndPostgres(primary);
-        assertThat(ctl(primary, 2, "health")).contains("CRITICAL: No agent reported on the cluster");
+        assertThat(ctl(primary, 2, "health")).contains("UNKNOWN: no agent answers");
         try (ServerSocket occupied = new ServerSocket(primary.restPort(), 1, InetAddress.getLoopbackAddress())) {
             int before = harness.logOf(primary).length();
             harness.start(primary);
@@ -138,7 +139,7 @@ class HealthIT {
                     "the agent to keep waiting without its REST port",
                     () -> harness.logOf(primary).substring(before).split("waiting on zookeeper", -1).length > 2);
         }
-        awaitReport(primary, "is waiting for the DCS", "dcs_server");
+        Headline.awaitDown(harness, primary, "alone is no majority");
         harness.start(standby);
         harness.start(other);
     }
@@ -224,7 +225,7 @@ class HealthIT {
                 return config;
             });
             harness.signalAgent(standby, "HUP");
-            awaitHealthOutput(primary, 1, "(?s).*WARNING: The agent of " + standby.name() + " does not answer.*");
+            awaitHealthOutput(primary, 1, "(?s)DEGRADED: .*The agent of " + standby.name() + " does not answer.*");
         } finally {
             harness.edit(standby, config -> original);
             harness.signalAgent(standby, "HUP");
@@ -251,6 +252,68 @@ class HealthIT {
     }
 
     @Test
+    void aPrimaryThatRunsButCannotCommitIsDown() throws Exception {
+        ctl(primary, 0, "edit-config", "--force", "-p", "default_transaction_read_only=on");
+        Headline.awaitDown(harness, other, "refuses writes.*edit-config -p default_transaction_read_only=off");
+        ctl(primary, 0, "edit-config", "--force", "-p", "default_transaction_read_only=null");
+        awaitHealth();
+        harness.freezePostgres(primary);
+        try {
+            Headline.awaitDown(
+                    harness,
+                    other,
+                    "PostgreSQL on " + primary.name() + " does not answer.*regentctl failover --candidate");
+        } finally {
+            harness.thawPostgres(primary);
+        }
+    }
+
+    @Test
+    void invalidSettingsAreRefusedByEditConfigAndReportedIfTheyCameThroughRest() throws Exception {
+        assertThat(ctl(
+                        primary,
+                        1,
+                        "edit-config",
+                        "--force",
+                        "-p",
+                        "work_mem=8M",
+                        "-p",
+                        "work_mme=8MB",
+                        "-p",
+                        "shared_buffers=4TB",
+                        "-p",
+                        "max_connections=3",
+                        "-p",
+                        "shared_preload_libraries=auto_explain,missing"))
+                .contains(
+                        "n1, n2, n3: invalid value for parameter \"work_mem\"",
+                        "parameter \"work_mme\"",
+                        "MB of memory",
+                        "max_connections=3",
+                        "library \"missing\"",
+                        "Nothing was changed")
+                .doesNotContain("library \"auto_explain\"");
+        assertThat(ctl(primary, 0, "show-config")).doesNotContain("work_m");
+        LogicalSlotsIT.patch(primary, "{\"postgresql\": {\"parameters\": {\"work_mem\": \"8M\"}}}");
+        assertThat(Headline.await(harness, other, 1, "DEGRADED: .*not in effect.*work_mem.*"))
+                .containsOnlyOnce("not in effect");
+        ctl(primary, 0, "edit-config", "--force", "-p", "work_mem=null");
+        harness.execute(primary, "ALTER SYSTEM SET work_mem = '9MB'");
+        Headline.await(harness, other, 1, "DEGRADED: .*ALTER SYSTEM has set: work_mem on " + primary.name() + ".*");
+        harness.execute(primary, "ALTER SYSTEM RESET work_mem");
+    }
+
+    @Test
+    void aFailedRestartNamesTheErrorAndLogsNeedAPassword() throws Exception {
+        ctl(primary, 0, "edit-config", "--force", "--no-check", "-p", "shared_preload_libraries=missing");
+        awaitReport(primary, "restart of n1, n2, n3");
+        assertThat(ctl(primary, 0, "restart", standby.name(), "--force"))
+                .contains("(restart failed)", standby.name() + ": FATAL:  could not access file \"missing\"");
+        ctl(primary, 0, "edit-config", "--force", "-p", "shared_preload_libraries=null");
+        assertThat(ctl(primary, 1, "logs", standby.name())).contains("needs a password");
+    }
+
+    @Test
     void reportsChangedPasswords() throws Exception {
         try (Connection open = harness.login(primary);
                 Statement statement = open.createStatement()) {
@@ -261,7 +324,6 @@ class HealthIT {
                     other,
                     "The agent of " + primary.name() + " cannot query PostgreSQL",
                     standby.name() + " does not stream WAL",
-                    "There is no synchronous standby",
                     "no standby takes over");
             statement.execute(
                     "ALTER USER postgres PASSWORD '" + harness.cluster().password() + "'; ALTER USER replicator LOGIN");
@@ -280,7 +342,7 @@ class HealthIT {
                 Statement statement = open.createStatement()) {
             statement.execute("SET synchronous_commit = local; ALTER USER replicator NOLOGIN");
             statement.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
-            awaitReport(other, "status=critical", "so commits wait");
+            Headline.awaitDown(harness, other, "wait for a synchronous standby.*synchronous_mode_strict=false");
             statement.execute("ALTER USER replicator LOGIN");
         }
         LogicalSlotsIT.patch(primary, "{\"synchronous_mode_strict\": null}");
@@ -288,9 +350,7 @@ class HealthIT {
 
     @Test
     void aRollingRestartFailsNoTransaction() throws Exception {
-        assertThat(ctl(primary, 0, "edit-config", "--force", "-p", "max_connections=120", "-p", "work_mme=8MB"))
-                .containsOnlyOnce("PostgreSQL has no parameter")
-                .contains("no parameter work_mme");
+        ctl(primary, 0, "edit-config", "--force", "-p", "max_connections=120");
         awaitReport(primary, "restart of n1, n2, n3");
         try (Cluster cluster = Cluster.connect(primary.url(""))) {
             HikariConfig config = new HikariConfig();
@@ -333,7 +393,7 @@ class HealthIT {
             int before = harness.logOf(primary).length();
             harness.start(primary);
             harness.awaitInLog(primary, "Address already in use");
-            awaitReport(next, "The state of PostgreSQL on " + primary.name());
+            awaitReport(next, "PostgreSQL on " + primary.name() + " is in the state");
             assertThat(ctl(next, 1, "restart", "demo", "--rolling", "--force"))
                     .contains("the restart of " + primary.name() + " failed")
                     .doesNotContain("Switched over");

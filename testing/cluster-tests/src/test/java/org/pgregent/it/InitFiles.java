@@ -1,5 +1,7 @@
 package org.pgregent.it;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -24,7 +26,7 @@ import org.pgregent.launcher.demo.DemoNode;
  * Configures a test cluster with the files that {@code regent init --out} writes. Each node has its own loopback address.
  * Only paths, the superuser's password and the watchdog are changed, so TLS, the timers and all modes are the real ones.
  */
-final class InitFiles {
+public final class InitFiles {
 
     private static final String CONFIG_DIR = "/config-dir";
 
@@ -42,7 +44,36 @@ final class InitFiles {
         return cluster(name, hosts);
     }
 
+    /** The cluster has no pooler, because that of Debian 12 is too old, and is tuned for little memory. */
     static ClusterHarness cluster(String name, List<DemoNode.Host> hosts) throws Exception {
+        return cluster(name, hosts, "--no-pooler");
+    }
+
+    /** Creates a cluster that uses the PgBouncer of Debian testing. */
+    public static ClusterHarness withPgBouncer(String name, List<DemoNode.Host> hosts, String... options)
+            throws Exception {
+        String program = currentPgBouncer();
+        ClusterHarness harness = cluster(name, hosts, options);
+        for (DemoNode node : harness.nodes()) {
+            harness.edit(node, config -> {
+                ClusterHarness.section(config, "regent").put("pgbouncer", program);
+                return config;
+            });
+        }
+        return harness;
+    }
+
+    static String currentPgBouncer() throws Exception {
+        Process install = new ProcessBuilder(
+                        "flock", "/run/lock/pgregent-guides", "../../bin/dev/install-current", "tools")
+                .redirectError(ProcessBuilder.Redirect.INHERIT)
+                .start();
+        String directory = install.inputReader().readLine();
+        assertThat(install.waitFor()).as("bin/dev/install-current tools").isZero();
+        return directory + "/pgbouncer";
+    }
+
+    private static ClusterHarness cluster(String name, List<DemoNode.Host> hosts, String... options) throws Exception {
         int port = FreePorts.take();
         List<Integer> ports = hosts.stream()
                 .flatMap(host -> Stream.of(port, 8008, 2888, 3888, 2181))
@@ -52,7 +83,8 @@ final class InitFiles {
         List<String> init =
                 new ArrayList<>(List.of(BuildArtifacts.command("regent").toString(), "init"));
         init.addAll(List.of("--out", generated.toString(), "--config-dir", CONFIG_DIR, "--port", "" + port));
-        init.addAll(List.of("--postgres-version", "" + TestedPostgres.major()));
+        init.addAll(List.of("--postgres-version", "" + TestedPostgres.major(), "--memory", "1GB"));
+        init.addAll(List.of(options));
         harness.nodes()
                 .forEach(node -> init.addAll(
                         List.of("--node", node.name() + "=" + node.host().address())));
@@ -78,6 +110,15 @@ final class InitFiles {
                                 "/usr/lib/postgresql/\\d+/bin",
                                 TestedPostgres.binDir().toString())
                         .replaceFirst("(?s)(superuser:.*?password: \"?)\\w+", "$1" + password));
+        Path bootstrap = node.configFile().resolve("bootstrap.yml");
+        if (Files.exists(bootstrap)) {
+            Files.writeString(
+                    bootstrap,
+                    Files.readString(bootstrap)
+                            .replaceFirst(
+                                    "/usr/lib/postgresql/\\d+/bin",
+                                    TestedPostgres.binDir().toString()));
+        }
         // The test kills primaries, after which a real watchdog would reboot this machine.
         Map<String, Object> local = Map.of(
                 "regent", Map.of("state_dir", node.stateDir().toString()),

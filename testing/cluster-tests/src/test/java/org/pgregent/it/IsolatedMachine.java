@@ -23,7 +23,6 @@ final class IsolatedMachine {
             postgres="setpriv --reuid postgres --regid postgres --init-groups env HOME=/var/lib/postgresql"
             case $2 in
             pgregent) start="$postgres regent /etc/pgregent" ;;
-            pgbouncer) start="$postgres pgbouncer /etc/pgbouncer/pgbouncer.ini" ;;
             pgpool2) start="$postgres pgpool -n" ;;
             haproxy) start="haproxy -db -f /etc/haproxy/haproxy.cfg" ;;
             keepalived) start="keepalived --dont-fork --log-console" ;;

@@ -53,6 +53,7 @@ class LostLeaderIT {
             harness.killAgentAndPostgres(first);
             harness.start(second);
             harness.awaitInLog(second, "this node is not in the /failsafe key");
+            Headline.awaitDown(harness, second, "no leader.*regentctl failover --candidate " + second.name());
             assertThat(ctl(second, "y\ny\n", "failover --candidate " + second.name()))
                     .contains("make sure that the former primary is down", "Successfully failed over", "are lost");
             awaitPrimary(harness, second);
@@ -68,6 +69,7 @@ class LostLeaderIT {
                     "a standby",
                     () -> harness.isInRecovery(first).orElse(false)
                             && ctl(first, "", "list").contains("running"));
+            Headline.awaitDown(harness, first, "no leader.*regentctl failover --candidate " + first.name());
             assertThat(ctl(first, "", "failover --force --candidate " + first.name()))
                     .contains("Successfully failed over");
             awaitPrimary(harness, first);
@@ -207,7 +209,7 @@ class LostLeaderIT {
             long frozen = System.nanoTime();
             ClusterHarness.run("fsfreeze", "--freeze", volume.toString());
             try {
-                harness.await("the finding", () -> ctl(standby, "", "health").contains("cannot write WAL"));
+                Headline.awaitDown(harness, standby, "cannot write WAL");
                 harness.awaitWritesOn(standby, frozen);
                 System.out.printf(
                         "MEASURED failover from a frozen volume: %.1f s%n", (System.nanoTime() - frozen) / 1e9);

@@ -59,7 +59,7 @@ class LostQuorumLeaderIT {
         }
     }
 
-    private static DemoNode quorumLeader(ClusterHarness harness) throws Exception {
+    static DemoNode quorumLeader(ClusterHarness harness) throws Exception {
         List<DemoNode> leaders = new ArrayList<>();
         harness.await("a quorum of three", () -> {
             leaders.clear();

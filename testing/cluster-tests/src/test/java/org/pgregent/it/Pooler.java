@@ -197,12 +197,17 @@ public final class Pooler implements AutoCloseable {
             pgbench.destroyForcibly();
         }
         assertThat(output()).doesNotContain("aborted", "error");
-        List<Long> micros = Files.readAllLines(directory.resolve("latency." + pgbench.pid())).stream()
+        List<Long> micros = latencies(directory.resolve("latency." + pgbench.pid()));
+        assertThat(committed()).as("rows in pgbench_history").isEqualTo(micros.size());
+        return new Load(micros.size(), Duration.ofNanos(1000 * Collections.max(micros)));
+    }
+
+    /** Returns the microseconds of each transaction in a log of pgbench. */
+    static List<Long> latencies(Path log) throws IOException {
+        return Files.readAllLines(log).stream()
                 .map(line -> line.split(" ", -1))
                 .map(fields -> Long.parseLong(fields[2]) - Long.parseLong(fields[6]))
                 .toList();
-        assertThat(committed()).as("rows in pgbench_history").isEqualTo(micros.size());
-        return new Load(micros.size(), Duration.ofNanos(1000 * Collections.max(micros)));
     }
 
     /** Waits until pgbench has committed some more transactions. */

@@ -109,6 +109,7 @@ class RestoredDiskIT {
             harness.start(voter);
             harness.awaitInLog(voter, "were acknowledged, so I may lack");
 
+            Headline.awaitDown(harness, third, "no leader");
             assertThat(ctl(third, "", "failover --force --candidate " + voter.name()))
                     .contains("Failed over to \"" + third.name() + "\" instead of");
             awaitPrimary(harness, third);

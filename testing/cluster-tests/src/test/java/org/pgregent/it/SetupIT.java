@@ -289,7 +289,7 @@ class SetupIT {
             SetupProcess health = n1.ctl("health");
             health.process().waitFor();
             return health.text().contains("n2 or n4 takes over")
-                    && !health.text().contains("absent")
+                    && !health.text().contains("does not answer")
                     && !health.text().contains("DCS server");
         });
 
@@ -382,7 +382,7 @@ class SetupIT {
         assertThat(n3.etc.resolve("node.yml")).content().doesNotContain("password");
         SetupProcess health = n3.ctl("health");
         health.process().waitFor();
-        assertThat(health.text()).contains("If the primary fails now");
+        assertThat(health.text()).contains("If n1 fails now");
         renewsAWitnessThatHasNoCaKey(n1, n3);
         survivesExpiredCertificatesAndARotation(n1, n2, n3);
         assertThat(n2.ctl("switchover", "--candidate", "n2", "--force").succeeds())

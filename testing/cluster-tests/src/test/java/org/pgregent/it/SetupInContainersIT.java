@@ -39,6 +39,13 @@ class SetupInContainersIT {
     private static final String BOOT =
             "mount -o remount,rw /sys/fs/cgroup; mount -o remount,rw /sys/fs/cgroup/systemd; exec /lib/systemd/systemd";
 
+    /** Current versions of systemd refuse cgroup v1, which the host may have, so they get a cgroup v2 of their own. */
+    private static final String BOOT_TESTING = """
+        mount -t cgroup2 none /sys/fs/cgroup; own=$(mktemp -dp /sys/fs/cgroup); chmod 755 $own
+        echo 1 >$own/cgroup.procs; umount /sys/fs/cgroup
+        exec unshare --cgroup sh -c 'mount -t cgroup2 none /sys/fs/cgroup; exec /lib/systemd/systemd'""";
+
+    private boolean testing;
     private final String network = "pgregent-setup-" + UUID.randomUUID();
     private final List<String> machines = new ArrayList<>();
     private final List<Long> acknowledged = new CopyOnWriteArrayList<>();
@@ -100,7 +107,10 @@ class SetupInContainersIT {
         String standby = leadsZooKeeper("n2") ? "n2" : "n3";
         longestWait.set(0);
         docker("network", "disconnect", network, network + standby).succeeds();
-        SetupProcess.await(standby + " to be absent", () -> health("n1").contains(standby + " is absent"));
+        SetupProcess.await(
+                standby + " to be absent",
+                () -> health("n1").contains(standby + " does not answer")
+                        && !on("n1", "regentctl list").succeeds().contains("| " + standby));
         docker("network", "connect", "--alias", standby + ".example", network, network + standby)
                 .succeeds();
         awaitTwoSynchronousStandbys("n1");
@@ -168,7 +178,7 @@ class SetupInContainersIT {
                             .succeeds())
                     .isNotEqualTo(agent);
             SetupProcess.await("only the pause to be reported", () -> health(name)
-                    .matches("If the primary .*\\s+WARNING: The cluster is paused.*\\s*"));
+                    .matches("DEGRADED: .*The cluster is paused.*\\s+If .*\\s*(NOTICE.*\\s*)?"));
         }
         on(one, "regentctl resume --wait").succeeds();
         awaitTwoSynchronousStandbys(one);
@@ -187,6 +197,59 @@ class SetupInContainersIT {
         }
         assertThat(acknowledged).allMatch(stored::contains);
         assertThat(errors).as("client errors during the upgrade").hasValue(0);
+    }
+
+    @Test
+    void onDebianTestingAnApplicationSeesNoErrorAndHealthTellsTheTruth() throws Exception {
+        testing = true;
+        for (String name : List.of("n1", "n2", "n3", "n4")) {
+            boot(name);
+        }
+        on("n3", "systemctl set-property pgregent MemoryMax=2G").succeeds();
+        SetupProcess init = on("n1", printed("--nodes"));
+        on("n2", "regent join " + init.token());
+        on("n3", "regent join " + init.token());
+        assertThat(init.succeeds()).contains("for 2048 MB of memory", "Session state");
+        String url = init.awaitOutput("postgresql://\\S+:6432/\\S+").replace("/postgres?", "/app?");
+        on(
+                        "n1",
+                        "su - postgres -c \"psql -c \\\"CREATE USER app PASSWORD 'secret'\\\" -c 'CREATE DATABASE app OWNER app' -c 'TABLE pg_stat_statements'\"")
+                .succeeds();
+        String pgbench = "cd /etc/pgregent; PGUSER=app PGPASSWORD=secret pgbench '" + url + "' ";
+        on("n3", pgbench + "-iq").succeeds();
+        SetupProcess load = on("n3", pgbench + "-n -c8 -R100 -T3600 -P1");
+        load.awaitOutput("progress");
+        on("n2", "regentctl restart --rolling --force").succeeds();
+        awaitTwoSynchronousStandbys("n1");
+        on("n1", "systemctl restart pgregent").succeeds();
+        awaitTwoSynchronousStandbys("n1");
+        on("n3", "pkill -ALRM -x pgbench").succeeds();
+        assertThat(load.succeeds()).contains("number of failed transactions: 0 ");
+        System.out.println("MEASURED " + load.awaitOutput("number of transactions actually.*") + "\n" + health("n3"));
+
+        powerOff("n1", "DEGRADED: .*n1 does not answer.*");
+        SetupProcess.await(
+                "writes through the other poolers",
+                () -> on("n3", pgbench + "-n").process().waitFor() == 0);
+        SetupProcess.await(
+                "n1's key to expire",
+                () -> !on("n3", "regentctl list").succeeds().contains("| n1"));
+        on("n3", "echo y | regentctl remove-node n1").succeeds();
+        assertThat(on("n4", "regent join " + on("n3", "regent invite").token()).succeeds())
+                .containsPattern("Pooler: +postgresql://(\\S+:6432,){2}");
+        awaitTwoSynchronousStandbys("n3");
+        powerOff("n2", "DEGRADED: .*n2 does not answer.*");
+        powerOff("n4", "DOWN: .*n2 and n4 do not answer, and n3 alone is no majority.*");
+    }
+
+    private void powerOff(String machine, String headline) throws Exception {
+        docker("network", "disconnect", network, network + machine).succeeds();
+        docker("kill", network + machine).succeeds();
+        SetupProcess.await(headline, () -> {
+            String report = health("n3");
+            System.out.println("health without " + machine + ": " + report);
+            return report.matches(headline + "\n(?s).*");
+        });
     }
 
     /** Returns the page's command that contains the fragment, without sudo, which the containers lack. */
@@ -211,7 +274,7 @@ class SetupInContainersIT {
     private void awaitTwoSynchronousStandbys(String machine) throws Exception {
         SetupProcess.await("two synchronous standbys", () -> {
             String report = health(machine);
-            return report.matches("(?s)If the primary fails now, n. or n. takes over .* no commit is lost.*")
+            return report.matches("(?s)OK: .* fails now, n. or n. takes over .* no commit is lost.*")
                     && !report.contains("DCS server");
         });
     }
@@ -223,12 +286,17 @@ class SetupInContainersIT {
                     .findFirst()
                     .orElseThrow(() -> new IOException("the package is missing: run mvn -Pdeb package"));
         }
-        docker(systemdContainer(network + name, name, network)).succeeds();
+        docker(Stream.of(systemdContainer(network + name, name, network))
+                        .map(word -> testing
+                                ? word.replace("test-systemd", "test-testing").replace(BOOT, BOOT_TESTING)
+                                : word)
+                        .toArray(String[]::new))
+                .succeeds();
         machines.add(name);
         docker("cp", deb.toString(), network + name + ":/pgregent.deb").succeeds();
         SetupProcess.await(
                 "Debian's own server",
-                () -> on(name, "systemctl is-active postgresql@15-main")
+                () -> on(name, "systemctl is-active postgresql@$(ls /etc/postgresql)-main")
                                 .process()
                                 .waitFor()
                         == 0);

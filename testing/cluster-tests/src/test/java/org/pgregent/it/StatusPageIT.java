@@ -84,7 +84,9 @@ class StatusPageIT {
                     watched.name() + "quorum standby",
                     "synchronous, lag ");
             awaitText("candidates", first.name() + "could,", watched.name() + "could,");
-            awaitText("problems", "No problems");
+            awaitText("state", "OK");
+            awaitText("facts", "3 of 3 servers", "postgresql://");
+            assertThat(browser.evaluate("document.title")).isEqualTo("OK · demo");
             saveScreenshots("healthy");
 
             harness.edit(watched, config -> {
@@ -98,24 +100,32 @@ class StatusPageIT {
             awaitText("outlook", "now, " + first.name() + " takes over");
 
             harness.killAgentAndPostgres(second);
-            awaitText("history", first.name() + " was promoted", second.name() + " lost the leader key");
+            awaitText(
+                    "history",
+                    first.name() + " was promoted",
+                    second.name() + " lost the leader key",
+                    "until the loss was certain");
             awaitText("topology", first.name() + "primary", second.name() + "absent");
-            awaitText("problems", second.name() + " is absent", "The DCS server");
+            awaitText("problems", second.name() + " does not answer", "Runbook: absent_member");
+            awaitText("state", "DEGRADED");
             awaitText("outlook", "no standby takes over");
             saveScreenshots("failover");
 
             harness.killAgentAndPostgres(first);
-            awaitText("problems", "Critical", "cannot reach the DCS");
-            awaitText("topology", "last known topology", first.name() + "primary");
+            awaitText("problems", "Critical", "alone is no majority");
+            awaitText("topology", "last known topology", first.name() + "does not answer");
+            assertThat(browser.evaluate("document.title")).isEqualTo("DOWN · demo");
+            saveScreenshots("down");
 
             harness.killAgentAndPostgres(watched);
             awaitText("stale", "The agent does not answer", "Try another member:" + first.name());
+            awaitText("state", "UNKNOWN");
             saveScreenshots("no-agent");
 
             harness.start(watched);
-            awaitText("problems", "is waiting for the DCS");
+            awaitText("problems", "alone is no majority");
             browser.open(watched.url("/").toString());
-            awaitText("problems", "is waiting for the DCS");
+            awaitText("problems", "alone is no majority");
             awaitText("topology", "last known topology");
         }
     }

@@ -158,6 +158,7 @@ class SynchronousFaultsIT {
             harness.killAgentAndPostgres(one);
             harness.awaitInLog(
                     two, "Commits will be delayed. Waiting for [" + one.name() + "] before clients are admitted");
+            Headline.awaitDown(harness, two, "wait for a synchronous standby");
             assertThat(SwitchoverIT.request(two, "GET", "/primary", "")).startsWith("503");
             assertThat(SwitchoverIT.request(two, "GET", "/regent/explain", ""))
                     .contains("\"not_streaming\": [\"" + one.name());

@@ -28,7 +28,7 @@ class UpgradingGuideIT {
             cluster.node(number)
                     .await(
                             page.block("health").strip() + " || true",
-                            "now[^\n]*\nWARNING: The cluster is paused[^\n]*\n$");
+                            "DEGRADED[^\n]*The cluster is paused[^\n]*\n[^\n]*\n(NOTICE[^\n]*\n)?$");
         }
         cluster.node(1).run(page.block("resume main"));
         Machine primary = cluster.primary();

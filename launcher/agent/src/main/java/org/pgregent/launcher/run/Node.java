@@ -28,7 +28,9 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.host.AsUser;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
+import org.pgregent.rest.MembersSocket;
 import org.pgregent.rest.RestApi;
 import org.pgregent.rest.RestServer;
 import org.pgregent.rest.client.HttpFailsafe;
@@ -55,6 +57,7 @@ public final class Node implements NodeLifecycle {
     private volatile Optional<DcsCredentials> credentials = Optional.empty();
     private Optional<LauncherConfig> changed = Optional.empty();
     private Optional<Runnable> onListening = Optional.empty();
+    private Optional<MembersSocket> socket = Optional.empty();
     private Runnable afterFault = () -> {};
 
     /** {@code reloadListener} passes each reloaded configuration to components outside the agent, such as logging. */
@@ -149,6 +152,11 @@ public final class Node implements NodeLifecycle {
                 credentials =
                         Optional.of(new DcsCredentials(dcs.get(), config.dcs().settings()));
                 applyPendingReload();
+                if (config.dcs().settings().containsKey("embedded")) {
+                    agent.set(injector.getInstance(Agent.class));
+                    socket = Optional.of(
+                            new MembersSocket(config.regent().stateDir(), injector.getInstance(RestApi.class)));
+                }
                 if (onListening.isPresent()) {
                     startRestEarly();
                     onListening.get().run();
@@ -175,6 +183,7 @@ public final class Node implements NodeLifecycle {
             return 1;
         } finally {
             closeRest();
+            socket.ifPresent(MembersSocket::close);
             Optional.ofNullable(agent.get()).ifPresent(Agent::close);
             dcs.ifPresent(Dcs::close);
         }
@@ -234,7 +243,13 @@ public final class Node implements NodeLifecycle {
         created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
         created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
-                PgClients clients = injector.getInstance(PgClients.class)) {
+                PgClients clients = injector.getInstance(PgClients.class);
+                IncludedPooler pooler = injector.getInstance(IncludedPooler.class)) {
+            created.statusBoard()
+                    .onCycle(cycle -> pooler.update(
+                            created.dynamicConfig(),
+                            cycle.settings(),
+                            cycle.node().postgres()));
             LOG.debug("Created the service registration {} and the pooler client {}", services, clients);
             created.statusBoard().onCycle(cycle -> credentials.orElseThrow().onCycle(cycle, services::registerAgain));
             requireValidCredentials(postgres);
@@ -309,6 +324,7 @@ public final class Node implements NodeLifecycle {
         injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
             injector.getInstance(PgClients.class).configure(next.regent().drain());
+            injector.getInstance(IncludedPooler.class).use(next.regent().pgbouncer());
             ServerConfig server = injector.getInstance(ServerConfig.class);
             // Lock ServerConfig, because the HA cycle uses it concurrently to change the agent's settings.
             synchronized (server) {

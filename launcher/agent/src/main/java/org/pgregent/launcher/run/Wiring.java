@@ -29,15 +29,18 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.rest.AgentNodeOperations;
 import org.pgregent.rest.ConfigApi;
+import org.pgregent.rest.ConfigCheckJson;
 import org.pgregent.rest.DcsClusterOperations;
 import org.pgregent.rest.DrainJson;
 import org.pgregent.rest.HandoverApi;
 import org.pgregent.rest.LeaderChangeCauses;
+import org.pgregent.rest.Logs;
 import org.pgregent.rest.OperationsApi;
 import org.pgregent.rest.RestApi;
 import org.pgregent.rest.Route;
@@ -113,6 +116,14 @@ final class Wiring extends AbstractModule {
         PgClients clients = server.clients(waker);
         clients.configure(config.regent().drain());
         return clients;
+    }
+
+    @Provides
+    @Singleton
+    IncludedPooler includedPooler(PgPostgres server, PgClients clients) {
+        IncludedPooler pooler = server.includedPooler(clients);
+        pooler.use(config.regent().pgbouncer());
+        return pooler;
     }
 
     @Provides
@@ -276,6 +287,7 @@ final class Wiring extends AbstractModule {
             PgPostgres postgres,
             ServerConfig server,
             PgClients clients,
+            IncludedPooler pooler,
             Clock clock,
             HttpPeers peers,
             Waker waker,
@@ -286,8 +298,13 @@ final class Wiring extends AbstractModule {
                 new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
         Diagnostics diagnostics = postgres.diagnostics();
         NodeChecks checks = new NodeChecks(
-                local.name(), config.postgres().directories().dataDir(), server::localValues, diagnostics, dcs);
-        Health health = new Health(local.name(), agent.statusBoard(), clock, checks, peers::get);
+                local.name(),
+                config.postgres().directories().dataDir(),
+                server::localValues,
+                diagnostics,
+                clients,
+                pooler);
+        Health health = new Health(local.name(), agent.statusBoard(), clock, checks, diagnostics, dcs, peers::get);
         LeaderChangeCauses causes =
                 new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
@@ -298,17 +315,19 @@ final class Wiring extends AbstractModule {
                 postgres,
                 Map.of(
                         Route.HEALTH,
-                        health::ofCluster,
+                        request -> health.ofCluster(),
                         Route.NODE_HEALTH,
-                        health::ofNode,
+                        request -> health.ofNode(),
                         Route.PAGE_DATA,
-                        () -> StatusPage.cluster(local, agent.statusBoard(), causes),
+                        request -> StatusPage.cluster(local, agent.statusBoard(), causes),
                         Route.DRAIN,
-                        () -> DrainJson.of(clients, agent.statusBoard()),
+                        request -> DrainJson.of(clients, agent.statusBoard()),
                         Route.CAUSES,
-                        () -> Map.of("timelines", causes.byTimeline()),
-                        Route.PARAMETERS,
-                        () -> Map.of("names", diagnostics.parameterNames())),
+                        request -> Map.of("timelines", causes.byTimeline()),
+                        Route.LOGS,
+                        request -> Logs.of(request, diagnostics, pooler),
+                        Route.CHECK_CONFIG,
+                        request -> ConfigCheckJson.of(request, postgres.parameterCheck(), pooler)),
                 health::known,
                 clock,
                 HandoverApi.over(operations, local.shortestTtl()),

@@ -11,6 +11,7 @@ import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.config.LogConfig;
 import org.pgregent.rest.LogBacklog;
+import org.pgregent.rest.Logs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.Marker;
@@ -72,7 +73,9 @@ final class LineAppender extends AppenderBase<ILoggingEvent> {
     @Override
     protected void append(ILoggingEvent event) {
         if (!target.deduplicate() || !isRepeated(event)) {
-            target.queue().add((target.format().of(event) + "\n").getBytes(StandardCharsets.UTF_8));
+            String line = target.format().of(event);
+            Logs.record(line);
+            target.queue().add((line + "\n").getBytes(StandardCharsets.UTF_8));
         }
     }
 

@@ -1,0 +1,103 @@
+package org.pgregent.ctl;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.DynamicPatch;
+import org.pgregent.ctl.client.Cluster;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.Poolers;
+import org.pgregent.pg.clients.PoolerSettings;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "pooler",
+        description = {
+            "Run PgBouncer on every database node, show its URL, or stop it.",
+            "",
+            "Each pooler leads to the primary, and holds its clients during a switchover, so that they get no error. Users, TLS and pg_hba.conf are those of PostgreSQL."
+                    + " Install PgBouncer 1.21 or later on every node first. Nothing is restarted."
+        },
+        footer = {
+            "",
+            "  regentctl pooler enable",
+            "  regentctl pooler status",
+            "  regentctl edit-config -s pooler.parameters.default_pool_size=40"
+        })
+final class PoolerCommand extends CtlCommand {
+
+    private enum Action {
+        enable,
+        status,
+        disable
+    }
+
+    @Parameters(index = "0", paramLabel = "ACTION", description = "One of ${COMPLETION-CANDIDATES}.")
+    private Action action = Action.status;
+
+    @Parameters(index = "1", paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
+    private Optional<String> name = Optional.empty();
+
+    @Option(names = "--port", description = "With enable: the port. Default: " + PoolerSettings.PORT + ".")
+    private Optional<Integer> port = Optional.empty();
+
+    @Option(names = "--force", description = "Do not ask before disconnecting the poolers' clients.")
+    private boolean force;
+
+    @Override
+    int run() throws CtlException {
+        Cluster cluster = cluster(name);
+        Cluster.SharedConfig before = cluster.config()
+                .orElseThrow(() -> new CtlException("the cluster has no configuration yet: start its agents"));
+        PoolerSettings now = PoolerSettings.of(new DynamicConfig(before.document()));
+        if (action != Action.enable && !now.enabled()) {
+            terminal().println("The pooler is not enabled. To add it, run 'regentctl pooler enable'.");
+            return 0;
+        } else if (action == Action.status) {
+            return show(Poolers.of(cluster.state(), connector().api()));
+        }
+        boolean disconnects = now.enabled() && (action == Action.disable || port.orElse(now.port()) != now.port());
+        if (disconnects
+                && !force
+                && !terminal().confirm("This disconnects all clients of port " + now.port() + ". Continue?")) {
+            throw new CtlException.Aborted();
+        }
+        Map<String, Object> after = DynamicPatch.applied(
+                        new DynamicConfig(before.document()),
+                        Map.of(
+                                PoolerSettings.KEY,
+                                Map.of("enabled", action == Action.enable, "port", port.orElse(now.port()))))
+                .document();
+        List<String> errors =
+                action == Action.enable ? ChangeCheck.errors(this, cluster, before.document(), after) : List.of();
+        if (!errors.isEmpty()) {
+            throw new CtlException(
+                    String.join("\n", errors)
+                            + "\nNothing was changed. Correct that (on Debian, the package is pgbouncer), and repeat this command");
+        }
+        if (!cluster.updateConfig(before, after)) {
+            throw new CtlException("the configuration was changed meanwhile: repeat this command");
+        }
+        terminal().println("The agents are " + (action == Action.enable ? "starting" : "stopping") + " their poolers.");
+        return action == Action.enable
+                ? show(Poolers.await(cluster.state(), connector().api()))
+                : 0;
+    }
+
+    private int show(Poolers poolers) throws CtlException {
+        terminal()
+                .println(
+                        poolers.missing().isEmpty()
+                                ? "All poolers lead to the primary."
+                                : "No pooler serves on " + String.join(", ", poolers.missing())
+                                        + "; see 'regentctl health'.");
+        poolers.problems().forEach(terminal()::println);
+        if (!poolers.serving().isEmpty()) {
+            terminal().println("  " + poolers.url(connector().config()) + "\n" + Poolers.SESSION_STATE);
+        }
+        return poolers.missing().isEmpty() ? 0 : 1;
+    }
+}

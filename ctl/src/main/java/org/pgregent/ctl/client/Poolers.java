@@ -1,0 +1,69 @@
+package org.pgregent.ctl.client;
+
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Collectors;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.dcs.spi.HostPort;
+
+/**
+ * The included poolers, according to a health report.
+ *
+ * @param missing the members whose pooler does not serve
+ */
+public record Poolers(List<HostPort> serving, List<String> missing, List<String> problems) {
+
+    public static final String SESSION_STATE =
+            "The pooler shares connections between transactions. Session state needs the direct URL: SET (also of a role or a tenant),\n"
+                    + "LISTEN, advisory locks and temporary tables. So do superusers.";
+
+    public static Poolers of(ClusterState state, MemberApi api) throws CtlException {
+        String agent = state.leaderFirst().stream()
+                .findFirst()
+                .flatMap(Member::api)
+                .orElseThrow(() -> new CtlException("the cluster has no members"));
+        Map<String, Object> report = api.regent(agent, "health", "nodes", MemberApi.SHORT_TIMEOUT);
+        DynamicConfig nodes = new DynamicConfig(new DynamicConfig(report).section("nodes"));
+        Poolers poolers = new Poolers(new ArrayList<>(), new ArrayList<>(), new ArrayList<>());
+        for (Member member : state.members()) {
+            if (nodes.section(member.name()).get("pooler_port") instanceof Number port
+                    && member.host().isPresent()) {
+                poolers.serving.add(new HostPort(member.host().get(), port.intValue()));
+            } else {
+                poolers.missing.add(member.name());
+            }
+        }
+        for (Object each : report.get("problems") instanceof List<?> all ? all : List.of()) {
+            if (each instanceof Map<?, ?> finding && "pooler".equals(finding.get("check"))) {
+                poolers.problems.add(finding.get("problem") + ". " + finding.get("remedy") + ".");
+            }
+        }
+        return poolers;
+    }
+
+    /** Waits for up to half a minute until all members' poolers serve. */
+    public static Poolers await(ClusterState state, MemberApi api) throws CtlException {
+        Poolers poolers = of(state, api);
+        for (int polls = 0; polls < 30 && !poolers.missing.isEmpty(); polls++) {
+            LockSupport.parkNanos(TimeUnit.SECONDS.toNanos(1));
+            poolers = of(state, api);
+        }
+        return poolers;
+    }
+
+    /** Each pooler leads to the primary, so the URL needs no target_session_attrs. */
+    public String url(ClientConfig config) {
+        return serving.stream()
+                        .map(HostPort::toString)
+                        .collect(Collectors.joining(",", "postgresql://", "/postgres?connect_timeout=3"))
+                + config.text("postgresql.authentication.replication.sslrootcert")
+                        .map(ca ->
+                                "&sslmode=verify-ca&sslrootcert=" + Path.of(ca).getFileName())
+                        .orElse("");
+    }
+}

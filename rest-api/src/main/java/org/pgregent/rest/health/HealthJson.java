@@ -1,0 +1,99 @@
+package org.pgregent.rest.health;
+
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.dcs.spi.Dcs;
+
+/** Builds the response to {@code GET /regent/health}. It does no I/O. */
+final class HealthJson {
+
+    private HealthJson() {}
+
+    /** @param degradedFor for how long the cluster is known to have had a problem */
+    static Map<String, Object> of(Survey survey, List<Finding> findings, Optional<Duration> degradedFor) {
+        Optional<Finding> first = findings.stream()
+                .filter(finding -> finding.severity() != Finding.Severity.NOTICE)
+                .findFirst();
+        boolean down = survey.serving().isEmpty();
+        String primary = Finding.list(survey.serving(), "and") + " is the "
+                + (survey.cluster().isStandbyCluster() ? "standby leader" : "primary");
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("state", down ? "DOWN" : first.isPresent() ? "DEGRADED" : "OK");
+        json.put(
+                "summary",
+                first.map(cause -> "%s. %s. %s"
+                                .formatted(
+                                        down
+                                                ? withoutWrites(survey)
+                                                : primary + ", but there "
+                                                        + degradedFor
+                                                                .map(time ->
+                                                                        "has been a problem for " + Finding.time(time))
+                                                                .orElse("is a problem"),
+                                        cause.problem(),
+                                        cause.remedy()))
+                        .orElseGet(() -> primary + standbys(survey)));
+        json.put(
+                "forecast",
+                down ? Outage.of(survey).forecast() : Forecast.of(survey).sentence(survey));
+        json.put(
+                "status",
+                first.map(cause -> cause.critical() ? "critical" : "warning").orElse("ok"));
+        json.put("problems", findings.stream().map(Finding::toJson).toList());
+        json.put("nodes", nodes(survey));
+        json.put("dcs_servers", survey.dcs().size());
+        json.put(
+                "dcs_serving", survey.dcs().stream().filter(Dcs.Server::serving).count());
+        json.put("reported_by", survey.me().value());
+        return json;
+    }
+
+    /** A primary that runs knows best, because its standbys also receive the WAL of commits that never return. */
+    private static String withoutWrites(Survey survey) {
+        Optional<Long> seconds = survey.leader()
+                .map(survey.reports()::get)
+                .flatMap(report -> report.number(NodeReport.WITHOUT_COMMIT))
+                .or(() -> survey.reports().values().stream()
+                        .flatMap(report -> report.number(NodeReport.WITHOUT_COMMIT).stream())
+                        .min(Long::compare));
+        return survey.cluster().isStandbyCluster()
+                ? "no node follows the source"
+                : seconds.map(time -> "no node has accepted writes for " + Finding.time(Duration.ofSeconds(time)))
+                        .orElse("no node accepts writes");
+    }
+
+    private static String standbys(Survey survey) {
+        List<NodeName> names = survey.cluster().members().stream()
+                .filter(Survey::streams)
+                .map(MemberView::name)
+                .filter(name -> !survey.serving().contains(name))
+                .toList();
+        return names.isEmpty()
+                ? ""
+                : ", and " + Finding.list(names, "and") + (names.size() == 1 ? " is" : " are") + " streaming";
+    }
+
+    private static Map<String, Object> nodes(Survey survey) {
+        Map<String, Object> nodes = new TreeMap<>();
+        for (NodeName name : survey.members().keySet()) {
+            Map<String, Object> node = new TreeMap<>();
+            Optional.ofNullable(survey.reports().get(name)).ifPresent(report -> {
+                node.putAll(report.details());
+                node.keySet().retainAll(Set.of(NodeReport.DISK_FREE, NodeReport.POOLER_PORT, NodeReport.BACKUP));
+                report.postgres().ifPresent(version -> node.put("version", version));
+            });
+            node.put("answers", !survey.silent().contains(name));
+            node.put("postgres", survey.state(name).name().toLowerCase(Locale.ROOT));
+            nodes.put(name.value(), node);
+        }
+        return nodes;
+    }
+}

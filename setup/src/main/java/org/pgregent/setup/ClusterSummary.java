@@ -1,0 +1,75 @@
+package org.pgregent.setup;
+
+import java.net.URI;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Collectors;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.ctl.client.Cluster;
+import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.HttpMemberApi;
+import org.pgregent.ctl.client.Poolers;
+import org.pgregent.ctl.client.ServerList;
+import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.pg.clients.PoolerSettings;
+
+/** The text with which {@code init}, {@code invite} and {@code join} end: what runs, and how to connect to it. */
+final class ClusterSummary {
+
+    private ClusterSummary() {}
+
+    /** Waits for the poolers, if the cluster has any. */
+    static String of(ClientConfig config, Cluster cluster, ServerList servers, ClusterSettings settings)
+            throws CtlException {
+        ClusterState state = cluster.state();
+        String roles = servers.servers().stream()
+                .map(each -> each.name() + " "
+                        + state.member(each.name())
+                                .map(member -> member.leads() ? "primary" : "standby")
+                                .orElse(each.witness() ? "witness" : "DOWN"))
+                .collect(Collectors.joining(", "));
+        String hosts = state.members().stream()
+                .flatMap(member ->
+                        member.host().map(host -> new HostPort(host, (int) member.port()).toString()).stream())
+                .collect(Collectors.joining(","));
+        String agents = state.members().stream()
+                .flatMap(member -> member.text("api_url").stream())
+                .map(url -> URI.create(url).getRawAuthority())
+                .collect(Collectors.joining(","));
+        String pooled =
+                "none. To add it, install PgBouncer 1.21 or later on every node, and run 'sudo regentctl pooler enable'";
+        List<String> notes = new ArrayList<>();
+        if (cluster.config()
+                .filter(shared ->
+                        PoolerSettings.of(new DynamicConfig(shared.document())).enabled())
+                .isPresent()) {
+            Poolers poolers = Poolers.await(state, new HttpMemberApi(config, false));
+            pooled = poolers.serving().isEmpty()
+                    ? "not running yet; see 'sudo regentctl pooler status'"
+                    : poolers.url(config);
+            notes.add(Poolers.SESSION_STATE);
+            notes.addAll(poolers.problems());
+        }
+        notes.add("The password of %s is in %s. Clients need a copy of %s."
+                .formatted(
+                        settings.superuser().name(),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.NODE),
+                        SetupCommand.CONFIG_DIR.resolve(NodeFiles.CA_CERTIFICATE)));
+        return """
+
+                %s is up: %s.
+                %s
+
+                  Direct:    postgresql://%s/postgres?target_session_attrs=read-write&connect_timeout=3&sslmode=verify-ca&sslrootcert=ca.crt
+                  Pooler:    %s
+                  Java:      jdbc:pgregent://%s/postgres?sslrootcert=ca.crt
+                  On a node: sudo -u postgres psql
+                             sudo regentctl health
+                             sudo regentctl page
+
+                %s""".formatted(
+                        settings.scope(), roles, servers.tolerance(), hosts, pooled, agents, String.join("\n", notes));
+    }
+}
