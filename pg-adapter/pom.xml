@@ -20,6 +20,10 @@
 
   <dependencies>
     <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-ha-core</artifactId>
     </dependency>

@@ -1,4 +1,4 @@
-# Cluster-wide settings for 'regentctl edit-config --apply'. See docs/backup.md.
+# Cluster-wide settings for 'regentctl edit-config --apply'. See docs/own-backups.md.
 postgresql:
   parameters:
     archive_mode: 'on'

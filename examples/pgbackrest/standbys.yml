@@ -1,4 +1,4 @@
-# Cluster-wide settings for 'regentctl edit-config --apply'. See docs/backup.md.
+# Cluster-wide settings for 'regentctl edit-config --apply'. See docs/own-backups.md.
 postgresql:
   # If the restore fails, the agent copies the primary with pg_basebackup.
   create_replica_methods: [pgbackrest, basebackup]

@@ -75,6 +75,8 @@ public final class CtlMain {
             "show-config",
             "edit-config",
             "pooler",
+            "backup",
+            "restore",
             "remove",
             "remove-node",
             "demote-cluster",
@@ -202,6 +204,8 @@ public final class CtlMain {
             case "page" -> new PageCommand();
             case "logs" -> new LogsCommand();
             case "pooler" -> new PoolerCommand();
+            case "backup" -> new BackupCommand();
+            case "restore" -> new RestoreCommand();
             case "explain" -> new ExplainCommand();
             case "query" -> new QueryCommand();
             case "switchover" -> new SwitchoverCommand();

@@ -21,6 +21,8 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
+import org.pgregent.pg.backup.BackupClone;
+import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.config.ClientGate;
@@ -137,17 +139,19 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 passwords,
                 new BootstrapServer(
                         config, process, probe, files, passwords, connections, new StartParameters(controlData)));
-        this.replicas = new ReplicaCreation(
-                config,
-                dataDirectory,
-                new BaseBackup(config, programs, dataDirectory, passwords, connections),
-                passwords);
+
         this.rewind = new PgRewind(config, dataDirectory, programs, files, passwords, connections);
         this.name = config.name();
         this.crashRecovery = new CrashRecovery(
                 programs, config.dataDir(), config.directories().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
+        this.replicas = new ReplicaCreation(
+                config,
+                dataDirectory,
+                new BaseBackup(config, programs, dataDirectory, passwords, connections),
+                passwords,
+                new BackupClone(files, programs, connections, timelineCheck));
         this.identityFile = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
         this.skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
@@ -199,6 +203,10 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     public Diagnostics diagnostics() {
         return new Diagnostics(sql, files, process.log(), timelineCheck);
+    }
+
+    public Backups backups(Backups.Members members) {
+        return new Backups(files, programs, sql, connections, members);
     }
 
     public ParameterCheck parameterCheck() {

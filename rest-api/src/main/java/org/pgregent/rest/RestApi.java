@@ -230,6 +230,7 @@ public final class RestApi {
                     PATCH_CONFIG,
                     PUT_CONFIG,
                     CHECK_CONFIG,
+                    BACKUP,
                     FAILSAFE,
                     SIGTERM,
                     CITUS,

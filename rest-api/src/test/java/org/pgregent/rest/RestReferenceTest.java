@@ -77,6 +77,8 @@ class RestReferenceTest {
 
             case LOGS ->
                 "The last `lines` of the agent's log, or of `?of=postgres` or `?of=pooler`. `?after=` takes the `cursor` of the previous response.";
+            case BACKUP ->
+                "Serves `regentctl backup` and `restore`, and gives new members the keys of the repository. Its format is internal.";
             case CHECK_CONFIG ->
                 "Returns the `errors` that this node finds in the proposed `parameters` and `pooler`. It changes nothing.";
             case DRAIN ->

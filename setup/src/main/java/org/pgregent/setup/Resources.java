@@ -11,6 +11,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.MemoryLimit;
 
@@ -64,6 +65,7 @@ record Resources(long memory, long disk, boolean statistics, String poolerObstac
         SortedMap<String, Object> parameters = new TreeMap<>();
         // Without a limit, the slot of a standby that cannot stream fills the disks of all other nodes.
         parameters.put("max_slot_wal_keep_size", disk == 0 ? "10GB" : disk / 4 / MB + "MB");
+        parameters.putAll(Map.of("archive_mode", "on", "archive_command", BackupSettings.NO_ARCHIVE));
         // The sessions of a lost client machine would otherwise keep their locks for two hours.
         parameters.putAll(Map.of("tcp_keepalives_idle", 10, "tcp_keepalives_interval", 2, "tcp_keepalives_count", 5));
         if (!tune) {

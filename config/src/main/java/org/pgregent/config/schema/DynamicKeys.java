@@ -85,6 +85,10 @@ final class DynamicKeys {
                         "remote cluster to replicate from: host, port, primary_slot_name,"
                                 + " create_replica_methods, restore_command, archive_cleanup_command,"
                                 + " recovery_min_apply_delay"),
+                key(
+                        Kind.MAP,
+                        "postgresql.backup",
+                        "written by `regentctl backup enable`; you may change `keep_days`, and `drill_days`, the interval of restore drills (default 7; 0 for none)"),
                 flag("pooler.enabled", "run the included PgBouncer on every node; see `regentctl pooler`"),
                 key(Kind.WHOLE, "pooler.port", "port of the included PgBouncer; a change disconnects its clients")
                         .withDefault(PoolerSettings.PORT),

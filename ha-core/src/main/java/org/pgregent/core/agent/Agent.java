@@ -65,6 +65,7 @@ public final class Agent implements AutoCloseable {
     private final TransitionLog transitions = new TransitionLog();
     private final ConfigWarnings warnings = new ConfigWarnings();
     private final StallWarnings stalls = new StallWarnings();
+    private final Map<String, Object> announced = new TreeMap<>();
     private final IdlePeriod idle = new IdlePeriod();
     private final PendingRequests requests;
     private final ClusterReader clusterReader;
@@ -198,6 +199,11 @@ public final class Agent implements AutoCloseable {
         local = local.withPostgresUrls(connUrl, proxyUrl);
         idle.interrupt();
         ports.waker().run();
+    }
+
+    /** Adds a field to the member key on which no decision depends, unless its value is empty. Only the HA loop's thread may call this. */
+    public void announce(String field, Map<String, ?> value) {
+        announced.compute(field, (same, old) -> value.isEmpty() ? null : value);
     }
 
     /** Returns the exit code once the agent has stopped. {@link #step} must not be called after that. */
@@ -418,6 +424,7 @@ public final class Agent implements AutoCloseable {
         NodeView node = changed ? readNode(budget.forPostgres()) : before;
         Announcement announcement = Announcement.after(decision, done, node, settings);
         Map<String, Object> fields = new TreeMap<>(announcement.fields());
+        fields.putAll(announced);
         evidence.lostFloors().ifPresent(floors -> fields.put(StatusView.FLOORS, floors.fields()));
         memberWriter.publish(
                 cluster,

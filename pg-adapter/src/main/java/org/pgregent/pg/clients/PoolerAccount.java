@@ -12,7 +12,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ForkJoinPool;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig;
@@ -155,13 +154,7 @@ final class PoolerAccount implements AutoCloseable {
 
     @Override
     public void close() {
-        try {
-            if (connection.isPresent()) {
-                connection.get().abort(ForkJoinPool.commonPool());
-            }
-        } catch (SQLException e) {
-            LOG.debug("Could not close the connection of {}", ROLE, e);
-        }
+        connection.ifPresent(Connections::discard);
         connection = Optional.empty();
     }
 }

@@ -70,6 +70,11 @@ public record ConfigPlan(
             // Make this standby reconnect sooner than the default 5 s: commits on a restarted primary wait for it.
             parameters.putIfAbsent("wal_retrieve_retry_interval", "500ms");
         }
+        BackupSettings.of(settings.dynamic()).ifPresent(backup -> {
+            // Standbys get no restore_command, because a repository that hangs would delay their promotion.
+            parameters.put("archive_command", backup.command(config, "archive-push %p"));
+            parameters.putIfAbsent("archive_timeout", "60s");
+        });
         if (settings.replication().feedback()) {
             parameters.put("hot_standby_feedback", "on");
         }

@@ -4,11 +4,14 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.BackupClone;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
@@ -29,8 +32,15 @@ public final class ReplicaCreation {
     private final DataDirectory dataDirectory;
     private final BaseBackup baseBackup;
     private final PgPass passwords;
+    private final BackupClone backups;
 
-    public ReplicaCreation(PgConfig config, DataDirectory dataDirectory, BaseBackup baseBackup, PgPass passwords) {
+    public ReplicaCreation(
+            PgConfig config,
+            DataDirectory dataDirectory,
+            BaseBackup baseBackup,
+            PgPass passwords,
+            BackupClone backups) {
+        this.backups = backups;
         this.config = config;
         this.dataDirectory = dataDirectory;
         this.baseBackup = baseBackup;
@@ -40,6 +50,9 @@ public final class ReplicaCreation {
     /** Tries each replica creation method in turn. Without a {@code source}, skips the methods that need one. */
     public void run(PostgresSettings settings, Optional<Upstream> source, Deadline deadline)
             throws PostgresException, InterruptedException {
+        if (source.isPresent() && restoreBackup(settings, source.get(), deadline)) {
+            return;
+        }
         List<String> failures = new ArrayList<>();
         for (ReplicaMethod method : ReplicaMethod.of(settings.dynamic())) {
             if (source.isEmpty() && !method.needsNoSource()) {
@@ -62,6 +75,29 @@ public final class ReplicaCreation {
                 failures.isEmpty()
                         ? "none of postgresql.create_replica_methods works without a member to clone from"
                         : String.join("; ", failures));
+    }
+
+    /** Uses the backups of {@code regentctl backup}, unless other methods are configured or requested. */
+    private boolean restoreBackup(PostgresSettings settings, Upstream source, Deadline deadline)
+            throws InterruptedException {
+        Optional<BackupSettings> backup = BackupSettings.of(settings.dynamic());
+        // Options of pg_basebackup can place WAL and tablespaces elsewhere than a restore would.
+        if (backup.isEmpty()
+                || Stream.of("create_replica_methods", "create_replica_method", "basebackup")
+                        .anyMatch(settings.dynamic()::containsKey)) {
+            return false;
+        }
+        try {
+            LOG.info("Creating a replica from the latest backup");
+            dataDirectory.prepareForCommand(false);
+            dataDirectory.fillBy(
+                    Phase.COPYING, () -> backups.run(backup.get(), settings.parameters(), source, deadline));
+            LOG.info("replica has been created using the latest backup");
+            return true;
+        } catch (PostgresException e) {
+            LOG.warn("Copying {} instead of the backup: {}", source.name(), e.getMessage());
+            return false;
+        }
     }
 
     private void runCommand(ReplicaMethod method, Optional<Upstream> source, Deadline deadline)

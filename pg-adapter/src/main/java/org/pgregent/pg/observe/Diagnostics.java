@@ -30,7 +30,7 @@ public final class Diagnostics {
                    extract(epoch FROM now() - oldest),
                    (SELECT setting !~* '^(on|true|yes|1|remote_apply)$' FROM pg_file_settings
                     WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1),
-                   current_setting('archive_mode') <> 'off',
+                   current_setting('archive_mode') <> 'off' AND current_setting('archive_command') <> 'true',
                    (SELECT max(greatest(age(datfrozenxid), mxid_age(datminmxid))) FROM pg_database),
                    (SELECT string_agg(coalesce(datname, 'all databases'), ', ')
                     FROM pg_db_role_setting CROSS JOIN unnest(setconfig) c LEFT JOIN pg_database d ON d.oid = setdatabase

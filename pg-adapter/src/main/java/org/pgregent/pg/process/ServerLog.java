@@ -113,7 +113,7 @@ public final class ServerLog {
     }
 
     /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
-    String tail() {
+    public String tail() {
         Path latest = currentFile();
         // The result is shown by the REST API, and the collector's file may contain the statements of clients.
         Predicate<String> quoted = latest.equals(file) ? STATEMENT.asPredicate().negate() : FAILURE.asPredicate();

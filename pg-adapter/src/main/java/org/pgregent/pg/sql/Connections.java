@@ -10,10 +10,12 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Properties;
+import java.util.concurrent.ForkJoinPool;
 import java.util.logging.LogRecord;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -27,6 +29,7 @@ import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.Network;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.config.PoolerConfig;
+import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
@@ -34,6 +37,7 @@ import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.ServerProcesses;
 import org.pgregent.pg.process.UnixSocketFactory;
 import org.postgresql.Driver;
+import org.slf4j.LoggerFactory;
 
 /** Opens JDBC connections with a timeout on every step: a frozen server accepts connections but never responds. */
 public final class Connections {
@@ -41,7 +45,8 @@ public final class Connections {
     /** The connect timeout. It is long because forking a backend can take seconds on a busy machine. */
     private static final int CONNECT_SECONDS = 10;
 
-    private static final String SESSION_OPTIONS = "-c search_path=pg_catalog -c synchronous_commit=local"
+    /** The value of statement_timeout must be appended. */
+    public static final String SESSION_OPTIONS = "-c search_path=pg_catalog -c synchronous_commit=local"
             // The owner of the database could set these with ALTER DATABASE, and so keep the agent from working.
             + " -c role=none -c local_preload_libraries= -c lock_timeout=0"
             // A standby cannot run serializable transactions, and JIT only slows these queries.
@@ -309,6 +314,34 @@ public final class Connections {
         });
         PemKeySocketFactory.configure(properties, System.getenv());
         return properties;
+    }
+
+    /** Closes a connection without waiting for the server. */
+    public static void discard(Connection connection) {
+        try {
+            connection.abort(ForkJoinPool.commonPool());
+        } catch (SQLException e) {
+            LoggerFactory.getLogger(Connections.class).debug("Could not close a connection", e);
+        }
+    }
+
+    /** Returns the variables with which a libpq program reaches the local server as the agent does. */
+    public Map<String, String> localEnvironment() throws IOException {
+        Credentials user = users().superuser();
+        Map<String, String> environment = new HashMap<>(Commands.C_LOCALE);
+        localCredentials(user)
+                .options()
+                .forEach((key, value) ->
+                        environment.put("PG" + key.replace("_", "").toUpperCase(Locale.ROOT), value));
+        Optional<Path> socket = config.network().socket() ? UnixSocketFactory.of(config.dataDir()) : Optional.empty();
+        environment.put(
+                "PGHOST",
+                socket.map(file -> file.getParent().toString())
+                        .orElse(localAddress().host()));
+        environment.put("PGOPTIONS", SESSION_OPTIONS + "0");
+        environment.put("PGUSER", user.username());
+        user.password().ifPresent(password -> environment.put("PGPASSWORD", password));
+        return environment;
     }
 
     public static void limit(Connection connection, Deadline deadline) throws SQLException {

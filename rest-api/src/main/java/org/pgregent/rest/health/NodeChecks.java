@@ -32,6 +32,7 @@ import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.observe.Diagnostics;
@@ -66,6 +67,7 @@ public final class NodeChecks {
     private final Diagnostics diagnostics;
     private final PgClients clients;
     private final IncludedPooler pooler;
+    private final Backups backups;
 
     /** @param configuration returns the current local configuration, which names certificate files */
     public NodeChecks(
@@ -74,7 +76,9 @@ public final class NodeChecks {
             Supplier<Map<String, Object>> configuration,
             Diagnostics diagnostics,
             PgClients clients,
-            IncludedPooler pooler) {
+            IncludedPooler pooler,
+            Backups backups) {
+        this.backups = backups;
         this.name = name;
         this.dataDir = dataDir;
         this.configuration = configuration;
@@ -171,13 +175,15 @@ public final class NodeChecks {
                             "pg_hba.conf has an error, so the previous rules are still in effect",
                             "Find it in the view pg_hba_file_rules, and correct it with 'regentctl edit-config'"));
                 }
-                report.details().put(NodeReport.BACKUP, server.archives() ? "WAL is archived" : "none");
-                if (!server.archives()) {
-                    findings.add(Finding.notice(
-                            Check.BACKUP,
-                            "WAL is not archived, so no backup can undo a mistake such as DROP TABLE",
-                            "See backup.md"));
-                }
+                BackupChecks checks = new BackupChecks(backups.status(), server.archives(), cycle.wall());
+                report.details().put(NodeReport.BACKUP, checks.summary());
+                findings.addAll(checks.findings());
+            } else {
+                backups.obstacle()
+                        .ifPresent(why -> findings.add(warning(
+                                Check.BACKUP,
+                                "Backups would fail after a failover to " + name + ": " + why,
+                                "Give it pgBackRest and access to the repository")));
             }
             return Optional.of(server);
         } catch (PostgresException e) {
@@ -288,6 +294,10 @@ public final class NodeChecks {
                     .orElse(0L);
             // A standby's slots are copies that no consumer uses.
             boolean unused = postgres.isPrimary() && !slot.active();
+            if (slot.temporary() && slot.name().equals("pgregent_archive")) {
+                // The agent limits this slot, and the check of the archive reports its cause.
+                continue;
+            }
             if (slot.lost()) {
                 findings.add(warning(
                         Check.SLOT,

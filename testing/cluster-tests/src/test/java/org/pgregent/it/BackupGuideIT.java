@@ -9,7 +9,7 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
-/** Follows docs/backup.md. */
+/** Follows docs/own-backups.md. */
 @Tag("current")
 @Tag("backup")
 @Timeout(1800)
@@ -20,13 +20,13 @@ class BackupGuideIT {
 
     @Test
     void aClusterIsBackedUpAcrossAChangeOfPrimaryAndRestoredToAPointInTime() throws Exception {
-        DocPage page = cluster.page("backup.md");
+        DocPage page = cluster.page("own-backups.md");
         Machine n1 = cluster.node(1);
         Machine n3 = cluster.node(3);
         cluster.onAll(page.block("/etc/pgbackrest.conf"));
         n1.run(page.block("stanza-create"));
         for (Machine machine : cluster.nodes()) {
-            machine.awaitTrue("pending_restart FROM pg_settings WHERE name = 'archive_mode'");
+            machine.awaitTrue("current_setting('archive_command') LIKE 'pgbackrest%'");
         }
         n1.run(page.block("--rolling"));
         Machine former = cluster.primary();

@@ -28,6 +28,9 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.host.AsUser;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.backup.BackupRecords;
+import org.pgregent.pg.backup.Backups;
+import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.rest.MembersSocket;
@@ -244,7 +247,16 @@ public final class Node implements NodeLifecycle {
         created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
                 PgClients clients = injector.getInstance(PgClients.class);
-                IncludedPooler pooler = injector.getInstance(IncludedPooler.class)) {
+                IncludedPooler pooler = injector.getInstance(IncludedPooler.class);
+                Backups backups = injector.getInstance(Backups.class)) {
+            created.statusBoard()
+                    .onCycle(cycle -> created.announce(
+                            BackupRecords.FIELD,
+                            backups.update(new Observation(
+                                    config.name(),
+                                    cycle.cluster(),
+                                    cycle.node().postgres(),
+                                    cycle.settings().postgres()))));
             created.statusBoard()
                     .onCycle(cycle -> pooler.update(
                             created.dynamicConfig(),

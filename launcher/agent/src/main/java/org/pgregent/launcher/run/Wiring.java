@@ -29,6 +29,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.observe.Diagnostics;
@@ -45,6 +46,7 @@ import org.pgregent.rest.OperationsApi;
 import org.pgregent.rest.RestApi;
 import org.pgregent.rest.Route;
 import org.pgregent.rest.StatusPage;
+import org.pgregent.rest.client.HttpBackups;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
 import org.pgregent.rest.health.Health;
@@ -124,6 +126,12 @@ final class Wiring extends AbstractModule {
         IncludedPooler pooler = server.includedPooler(clients);
         pooler.use(config.regent().pgbouncer());
         return pooler;
+    }
+
+    @Provides
+    @Singleton
+    Backups backups(PgPostgres server, HttpPeers peers, HttpFailsafe failsafe) {
+        return server.backups(new HttpBackups(peers, failsafe::credentials));
     }
 
     @Provides
@@ -288,6 +296,7 @@ final class Wiring extends AbstractModule {
             ServerConfig server,
             PgClients clients,
             IncludedPooler pooler,
+            Backups backups,
             Clock clock,
             HttpPeers peers,
             Waker waker,
@@ -303,7 +312,8 @@ final class Wiring extends AbstractModule {
                 server::localValues,
                 diagnostics,
                 clients,
-                pooler);
+                pooler,
+                backups);
         Health health = new Health(local.name(), agent.statusBoard(), clock, checks, diagnostics, dcs, peers::get);
         LeaderChangeCauses causes =
                 new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
@@ -324,6 +334,8 @@ final class Wiring extends AbstractModule {
                         request -> DrainJson.of(clients, agent.statusBoard()),
                         Route.CAUSES,
                         request -> Map.of("timelines", causes.byTimeline()),
+                        Route.BACKUP,
+                        request -> HttpBackups.answer(backups, request),
                         Route.LOGS,
                         request -> Logs.of(request, diagnostics, pooler),
                         Route.CHECK_CONFIG,

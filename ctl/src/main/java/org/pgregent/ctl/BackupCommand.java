@@ -1,0 +1,279 @@
+package org.pgregent.ctl;
+
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.DynamicPatch;
+import org.pgregent.ctl.client.Cluster;
+import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.Member;
+import org.pgregent.ctl.rollout.RestartedServers;
+import org.pgregent.ctl.rollout.Rollout;
+import org.pgregent.pg.config.BackupSettings;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(
+        name = "backup",
+        description = {
+            "Set up daily backups and WAL archiving with pgBackRest, take or list backups, or prove that they can be restored.",
+            "",
+            "Install pgBackRest on every node first. 'verify' restores a copy on a standby, recovers it up to the present, checks it with pg_amcheck, and removes it;"
+                    + " the agents also do that weekly. 'disable' leaves the repository as it is."
+        },
+        footer = {
+            "",
+            "  regentctl backup enable --repo s3://bucket/main --region eu-west-1",
+            "  regentctl backup enable --repo /mnt/backups --keep 30d",
+            "  regentctl backup list",
+            "  regentctl backup verify"
+        })
+final class BackupCommand extends CtlCommand {
+
+    private enum Action {
+        enable,
+        now,
+        list,
+        verify,
+        disable
+    }
+
+    @Parameters(index = "0", paramLabel = "ACTION", description = "One of ${COMPLETION-CANDIDATES}.")
+    private Action action = Action.list;
+
+    @Parameters(index = "1", paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
+    private Optional<String> name = Optional.empty();
+
+    @Mixin
+    private RepositoryOptions repository = new RepositoryOptions();
+
+    @Option(
+            names = "--keep",
+            paramLabel = "DAYS",
+            description = "With enable: how far back a restore must reach. Default: as before, or 14d.")
+    private Optional<String> keep = Optional.empty();
+
+    @Option(
+            names = "--full",
+            description = "With now: copy all files, not only those that have changed since the last full backup.")
+    private boolean full;
+
+    @Option(
+            names = {"-m", "--member"},
+            description = "With verify: the node that restores the copy.")
+    private Optional<String> member = Optional.empty();
+
+    @Option(names = "--force", description = "Do not ask for confirmation.")
+    private boolean force;
+
+    @Override
+    int run() throws CtlException {
+        ClusterState state = lastKnownState(name);
+        List<Member> members = state.leaderFirst();
+        if (members.isEmpty()) {
+            throw new CtlException("the cluster has no members: see 'regentctl health'");
+        }
+        switch (action) {
+            case enable -> enable(cluster(name), state);
+            case now -> BackupAgent.leader(this, state).run("backup", Map.of("full", full));
+            case list -> list(new BackupAgent(this, members.get(0)).ask("list", Map.of()));
+            case verify ->
+                BackupAgent.named(
+                                this,
+                                state,
+                                member.orElse(members.get(Math.min(1, members.size() - 1))
+                                        .name()))
+                        .run("verify", Map.of());
+            case disable -> disable(cluster(name), state);
+        }
+        return 0;
+    }
+
+    private void enable(Cluster cluster, ClusterState state) throws CtlException {
+        if (keep.filter(days -> !days.matches("[1-9]\\d{0,3}d?")).isPresent()) {
+            throw new CtlException("--keep " + keep.get() + " is invalid: use a number of days, such as 14d");
+        } else if (state.paused()
+                || !BackupAgent.leader(this, state).member().role().equals("leader")) {
+            throw new CtlException("backups cannot be enabled in a standby cluster or while the cluster is paused");
+        } else if (repository.hasSecrets() && !connector().config().flag("restapi.verify_members")) {
+            throw new CtlException(
+                    "the agents send the repository's keys to each other: set up TLS with restapi.verify_members on every node first, and use a node's configuration");
+        }
+        Optional<BackupSettings> former = settings(cluster);
+        String id = "r" + Long.toHexString(new SecureRandom().nextLong());
+        int days = keep.map(text -> Integer.valueOf(text.replace("d", "")))
+                .or(() -> former.map(BackupSettings::keepDays))
+                .orElse(14);
+        Map<String, Object> section = Map.of("id", id, "repo", repository.location, "keep_days", days);
+        Map<String, Object> request =
+                Map.of(BackupSettings.KEY, section, "options", repository.lines(terminal(), environment()));
+        boolean same = cluster.config()
+                .map(config -> new DynamicConfig(new DynamicConfig(config.document()).section("postgresql"))
+                        .section(BackupSettings.KEY)
+                        .get("repo"))
+                .filter(repository.location::equals)
+                .isPresent();
+        if (former.isPresent() && !same) {
+            confirm("The nodes will forget the present repository, with its keys and passphrase.");
+        }
+        List<Member> toRestart;
+        try {
+            toRestart = prepare(
+                    state,
+                    request,
+                    former.isPresent(),
+                    !same || days < former.orElseThrow().keepDays());
+        } catch (CtlException e) {
+            forget(state, id);
+            throw new CtlException(
+                    e.getMessage()
+                            + "\nThe cluster is unchanged. Every node needs pgBackRest, and must reach the same repository as the user postgres");
+        }
+        // The agents replace this archive_command. On a node that runs Patroni, it must not discard WAL.
+        patch(
+                cluster,
+                Map.of(
+                        BackupSettings.KEY,
+                        section,
+                        "parameters",
+                        Json.ordered("archive_mode", "on", "archive_command", "false", "archive_library", null)));
+        awaitRepository(state, id, former);
+        if (!toRestart.isEmpty() && state.members().stream().anyMatch(each -> !each.leads() && each.mayLead())) {
+            new Rollout(new RestartedServers(cluster, connector().api(), state.members(), toRestart, true), terminal())
+                    .run(Duration.ofMinutes(2), Duration.ofMillis(250));
+        } else if (!toRestart.isEmpty()) {
+            throw new CtlException(
+                    "no standby could take over during a restart. Run 'regentctl restart' when it suits you; the first backup follows by itself");
+        }
+
+        BackupAgent.leader(this, cluster.state()).run("backup", Map.of());
+        terminal()
+                .println("Backups are enabled: one every day, and WAL at least every minute, kept for " + days
+                        + " days. 'regentctl health' watches them.");
+    }
+
+    /** Has every node try the repository, and returns those that need a restart. */
+    private List<Member> prepare(ClusterState state, Map<String, Object> request, boolean enabled, boolean mayExpire)
+            throws CtlException {
+        List<Member> toRestart = new ArrayList<>();
+        for (Member each : state.leaderFirst()) {
+            Map<String, Object> found = new BackupAgent(this, each).ask("prepare", request);
+            terminal().println(each.name() + " reaches the repository.");
+            if (each.leads() && !enabled && Boolean.TRUE.equals(found.get("has_archive"))) {
+                confirm("The cluster already archives WAL. That archive will get no more of it.");
+            }
+            if (each.leads() && mayExpire && Boolean.TRUE.equals(found.get("has_backups"))) {
+                confirm("The repository has backups. Those that --keep does not need will be deleted.");
+            }
+            if (Boolean.TRUE.equals(found.get("needs_restart"))) {
+                toRestart.add(each);
+            }
+        }
+        if (!toRestart.isEmpty()) {
+            confirm("archive_mode needs a rolling restart of " + MemberSelection.names(toRestart)
+                    + ", with a switchover.");
+        }
+        return toRestart;
+    }
+
+    private void disable(Cluster cluster, ClusterState state) throws CtlException {
+        Optional<BackupSettings> former = settings(cluster);
+        if (former.isPresent()) {
+            confirm("Later commits will be in no backup, and the nodes forget the repository's keys and passphrase.");
+            patch(
+                    cluster,
+                    Json.ordered(
+                            BackupSettings.KEY,
+                            null,
+                            "parameters",
+                            Map.of("archive_command", BackupSettings.NO_ARCHIVE)));
+            awaitRepository(state, "", former);
+        }
+        terminal().println("Backups are disabled. Nothing was deleted from the repository.");
+    }
+
+    private void awaitRepository(ClusterState state, String id, Optional<BackupSettings> former) throws CtlException {
+        for (Member each : state.members()) {
+            new BackupAgent(this, each).awaitRepository(id);
+        }
+        former.ifPresent(old -> forget(state, old.id()));
+    }
+
+    private void forget(ClusterState state, String id) {
+        for (Member each : state.members()) {
+            try {
+                new BackupAgent(this, each).ask("forget", Map.of(BackupSettings.KEY, Map.of("id", id)));
+            } catch (CtlException e) {
+                terminal()
+                        .printError("Warning: the unused file backup/" + id
+                                + ".conf may remain in the state directory of " + each.name() + ".");
+            }
+        }
+    }
+
+    private void confirm(String consequence) throws CtlException {
+        if (!force && !terminal().confirm(consequence + " Continue?")) {
+            throw new CtlException.Aborted();
+        }
+    }
+
+    private static Optional<BackupSettings> settings(Cluster cluster) throws CtlException {
+        return cluster.config()
+                .flatMap(config -> BackupSettings.of(new DynamicConfig(config.document()).section("postgresql")));
+    }
+
+    private static void patch(Cluster cluster, Map<String, Object> postgresql) throws CtlException {
+        Cluster.SharedConfig before =
+                cluster.config().orElseThrow(() -> new CtlException("the cluster has no configuration yet"));
+        if (!cluster.updateConfig(
+                before,
+                DynamicPatch.applied(new DynamicConfig(before.document()), Map.of("postgresql", postgresql))
+                        .document())) {
+            throw new CtlException("the configuration was changed meanwhile: repeat this command");
+        }
+    }
+
+    private void list(Map<String, Object> answer) {
+        List<Map<String, Object>> backups = (answer.get("backups") instanceof List<?> all ? all : List.of())
+                .stream()
+                        .flatMap(each -> each instanceof Map<?, ?> backup
+                                ? Stream.of(ClusterState.withStringKeys(backup))
+                                : Stream.empty())
+                        .toList();
+        if (backups.isEmpty()) {
+            terminal().println("There is no backup yet. Run 'regentctl backup now'.");
+            return;
+        }
+        // These times have one format, so they compare as text.
+        String from = String.valueOf(backups.get(0).get("time"));
+        String to = Optional.ofNullable(answer.get("archived"))
+                .map(time -> Collections.max(List.of(from, time.toString())))
+                .orElse("the end of the archive");
+        terminal()
+                .println("Restorable from " + from + " to " + to
+                        + Optional.ofNullable(answer.get("gap"))
+                                .filter(time -> time.toString().compareTo(from) > 0)
+                                .map(time -> ", except from a gap in the WAL, noticed at " + time
+                                        + ", until the next backup.")
+                                .orElse("."));
+        terminal().println("Last successful drill: " + answer.getOrDefault("drill", "none") + ".");
+        backups.forEach(backup -> terminal()
+                .println("  %s  %-12s %8s MB  %s"
+                        .formatted(
+                                backup.get("time"),
+                                Boolean.TRUE.equals(backup.get("full")) ? "full" : "differential",
+                                backup.get("megabytes"),
+                                backup.get("label"))));
+        terminal().println("To use pgBackRest directly, as postgres: " + answer.get("program"));
+    }
+}

@@ -1,0 +1,110 @@
+package org.pgregent.pg.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.DataDirectory;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The few numbers about the archive that must outlast a failover and a restart. Each node saves them, publishes them in its member
+ * key, and takes over later ones from the others. Times are in seconds since 1970. Thread-safe.
+ */
+public final class BackupRecords {
+
+    private static final Logger LOG = LoggerFactory.getLogger(BackupRecords.class);
+
+    public static final String FIELD = "regent_backup";
+
+    /** The LSN below which the leader has archived all WAL, or has given up on it. */
+    static final String ARCHIVED = "archived_lsn";
+
+    static final String GAP = "gap_at";
+
+    /** When the latest backup was taken, with whichever tool. */
+    static final String BACKUP = "backup_at";
+
+    static final String DRILL_BEGAN = "drill_began_at";
+    static final String DRILL_PASSED = "drill_passed_at";
+    static final String DRILL_FAILED = "drill_failed_at";
+
+    private final Path file;
+    private final Map<String, Long> values = new ConcurrentSkipListMap<>();
+
+    BackupRecords(Path file) {
+        this.file = file;
+        try {
+            Pattern.compile("(\\w+)=(\\d{1,18})")
+                    .matcher(Files.exists(file) ? Files.readString(file) : "")
+                    .results()
+                    .forEach(pair -> set(pair.group(1), Long.parseLong(pair.group(2))));
+        } catch (IOException e) {
+            LOG.warn("Cannot read {}, so the other members' records are used: {}", file, DataDirectory.reason(e));
+        }
+    }
+
+    /** Returns zero if the value is unknown. */
+    long get(String name) {
+        return values.getOrDefault(name, 0L);
+    }
+
+    void set(String name, long value) {
+        values.compute(name, (same, old) -> value > 0 ? value : null);
+    }
+
+    void raise(String name, Instant time) {
+        values.merge(name, time.getEpochSecond(), Math::max);
+    }
+
+    Optional<Instant> time(String name) {
+        return Optional.ofNullable(values.get(name)).map(Instant::ofEpochSecond);
+    }
+
+    /** Also true if the event has never happened. */
+    static boolean isOlder(Optional<Instant> time, Duration age) {
+        return time.filter(then -> then.plus(age).isAfter(Instant.now())).isEmpty();
+    }
+
+    boolean hasGap() {
+        return get(GAP) > 0 && get(GAP) >= get(BACKUP);
+    }
+
+    Map<String, Long> all() {
+        return new TreeMap<>(values);
+    }
+
+    /** A time in the future comes from a wrong clock, and would hide all later events. */
+    void learnFrom(ClusterView cluster, Instant now) {
+        for (MemberView member : cluster.members()) {
+            Stream.of(GAP, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED).forEach(name -> of(member, name)
+                    .filter(time -> time <= now.getEpochSecond())
+                    .ifPresent(time -> values.merge(name, time, Math::max)));
+        }
+    }
+
+    static Optional<Long> of(MemberView member, String name) {
+        return member.fields().get(FIELD) instanceof Map<?, ?> published
+                        && published.get(name) instanceof Number number
+                        && number.longValue() > 0
+                ? Optional.of(number.longValue())
+                : Optional.empty();
+    }
+
+    void save() throws IOException {
+        if (!values.isEmpty() || Files.exists(file)) {
+            AtomicFiles.write(file, values + "\n", AtomicFiles.PRIVATE_FILE);
+        }
+    }
+}

@@ -1,0 +1,25 @@
+package org.pgregent.pg.backup;
+
+import java.time.Instant;
+import java.util.Optional;
+import org.pgregent.pg.config.BackupSettings;
+
+/**
+ * What the primary's agent knows about the backups.
+ *
+ * @param latest when the latest backup ended
+ * @param error why the repository cannot be read, or the last backup has failed
+ * @param busy whether a backup is running, or the repository has not been read yet
+ * @param gap when WAL was found to be missing, unless there is a later backup
+ * @param unconfirmed the number of WAL files from before the promotion that could not be archived so far
+ * @param drill when the last successful drill ended
+ */
+public record BackupStatus(
+        Optional<BackupSettings> settings,
+        Optional<Instant> latest,
+        Optional<String> error,
+        boolean busy,
+        Optional<Instant> gap,
+        int unconfirmed,
+        Optional<Instant> drill,
+        boolean drillFailed) {}

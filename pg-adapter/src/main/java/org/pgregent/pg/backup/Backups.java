@@ -1,0 +1,415 @@
+package org.pgregent.pg.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.UUID;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Schedules backups and drills, and carries out the requests of {@code regentctl backup} and {@code restore}. The schedule
+ * follows from the repository's content, so it needs no state and moves with the leader. Thread-safe.
+ */
+public final class Backups implements AutoCloseable {
+
+    private static final Logger LOG = LoggerFactory.getLogger(Backups.class);
+
+    private static final Duration BACKUP_INTERVAL = Duration.ofDays(1);
+    private static final Duration FULL_INTERVAL = Duration.ofDays(7);
+    private static final Duration LISTING_INTERVAL = Duration.ofMinutes(5);
+    private static final Duration RETRY_INTERVAL = Duration.ofMinutes(30);
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+
+    /** Sends a request to {@link #handle} on another member. */
+    public interface Members {
+        Map<String, Object> ask(MemberView member, Map<String, Object> request, Duration timeout)
+                throws PostgresException, InterruptedException;
+    }
+
+    private final PgConfigFiles files;
+    private final LocalSql sql;
+    private final Connections connections;
+    private final Members members;
+    private final BackupRecords records;
+    private final ArchiveKeeper archive;
+    private final RestoreJobs restores;
+    private final Job backup = new Job();
+
+    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(2, work -> {
+        Thread thread = new Thread(work, "backups");
+        thread.setDaemon(true);
+        return thread;
+    });
+
+    private volatile Optional<Observation> seen = Optional.empty();
+    private volatile Optional<List<Repository.Backup>> listed = Optional.empty();
+    private volatile Optional<String> listingError = Optional.empty();
+    private volatile String lastWarning = "";
+    private List<Object> scheduledFor = List.of();
+    private Deadline nextListing = Deadline.in(Duration.ZERO);
+    private Deadline nextBackup = Deadline.in(Duration.ZERO);
+
+    public Backups(PgConfigFiles files, Programs programs, LocalSql sql, Connections connections, Members members) {
+        this.files = files;
+        this.sql = sql;
+        this.connections = connections;
+        this.members = members;
+        this.records = new BackupRecords(files.config().directories().stateDir().resolve("backup-records"));
+        this.archive = new ArchiveKeeper(files::config, connections, records);
+        this.restores = new RestoreJobs(files, programs, records, members, this::cluster);
+    }
+
+    private interface Step {
+        void run(Observation now) throws PostgresException, IOException, InterruptedException;
+    }
+
+    /** Passes on what an HA cycle has seen, and returns the value of {@link BackupRecords#FIELD}. It does not block. */
+    public Map<String, Long> update(Observation now) {
+        boolean first = seen.isEmpty();
+        seen = Optional.of(now);
+        if (first) {
+            repeat(archive::check);
+            repeat(this::schedule);
+        }
+        // pgBackRest's locks are per machine, so the next leader could start a second backup.
+        if (now.backup().isEmpty() || !now.postgres().runsAsPrimary()) {
+            backup.cancel();
+        }
+        return records.all();
+    }
+
+    private void repeat(Step step) {
+        var unused = threads.scheduleWithFixedDelay(
+                () -> {
+                    try {
+                        step.run(seen.orElseThrow());
+                    } catch (InterruptedException closed) {
+                        Thread.currentThread().interrupt();
+                    } catch (PostgresException | IOException | RuntimeException e) {
+                        String warning = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
+                        if (!warning.equals(lastWarning)) {
+                            LOG.warn("Cannot maintain the backups; retrying: {}", warning);
+                        }
+                        lastWarning = warning;
+                    }
+                },
+                0,
+                2,
+                TimeUnit.SECONDS);
+    }
+
+    public BackupStatus status() {
+        return new BackupStatus(
+                seen.flatMap(Observation::backup),
+                listed.flatMap(Backups::latest).map(Repository.Backup::stop),
+                listingError.or(this::backupFailure),
+                backup.isRunning() || listed.isEmpty(),
+                records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
+                archive.unconfirmed(),
+                records.time(BackupRecords.DRILL_PASSED),
+                records.get(BackupRecords.DRILL_FAILED) > records.get(BackupRecords.DRILL_PASSED));
+    }
+
+    /** Returns why this node could not archive WAL if it became the primary. */
+    public Optional<String> obstacle() {
+        return seen.flatMap(Observation::backup)
+                .flatMap(settings -> repository(settings).isConfigured()
+                        ? listingError
+                        : Optional.of("it has not received the repository's options"));
+    }
+
+    private Optional<String> backupFailure() {
+        return backup.failureAfter(records.time(BackupRecords.BACKUP));
+    }
+
+    static Optional<Repository.Backup> latest(List<Repository.Backup> backups) {
+        return backups.stream().reduce((older, newer) -> newer);
+    }
+
+    private ClusterView cluster() {
+        return seen.map(Observation::cluster).orElse(ClusterView.UNKNOWN);
+    }
+
+    private Repository repository(BackupSettings settings) {
+        return new Repository(settings, files.config(), connections);
+    }
+
+    private void schedule(Observation now) throws PostgresException, IOException, InterruptedException {
+        restores.protectDisk();
+        records.learnFrom(now.cluster(), Instant.now());
+        records.save();
+
+        if (now.backup().isEmpty()) {
+            return;
+        }
+        Repository repository = repository(now.backup().get());
+        repository.configure(repository.isConfigured() ? repository.options() : fetchOptions(now));
+        // A copy cannot replay the creation of a tablespace, so that needs a new backup.
+        Instant tablespaces = Instant.ofEpochMilli(
+                files.config().dataDir().resolve("pg_tblspc").toFile().lastModified());
+        List<Object> situation = List.of(tablespaces, now.backup(), now.isPrimary(), records.get(BackupRecords.GAP));
+        if (situation.equals(scheduledFor) && !nextListing.hasPassed()) {
+            return;
+        }
+        scheduledFor = situation;
+        nextListing = Deadline.in(TIMEOUT);
+        List<Repository.Backup> backups = list(repository);
+        nextListing = Deadline.in(LISTING_INTERVAL);
+        boolean archives = !now.postgres().pendingRestart().containsKey("archive_mode");
+        if (now.isPrimary()
+                && archives
+                && (backupFailure().isEmpty() || nextBackup.hasPassed())
+                && (records.hasGap()
+                        || latest(backups)
+                                .filter(last -> last.start().plusSeconds(1).isBefore(tablespaces)
+                                        && tablespaces.isBefore(Instant.now()))
+                                .isPresent()
+                        || BackupRecords.isOlder(latest(backups).map(Repository.Backup::start), BACKUP_INTERVAL))) {
+            nextBackup = Deadline.in(RETRY_INTERVAL);
+            backup.start("backup", progress -> backUp(repository, false, progress));
+        } else if (now.runsDrills()
+                && !backups.isEmpty()
+                && restores.isDrillDue(
+                        repository.settings().drillDays(), latest(backups).orElseThrow())) {
+            restores.startDrill(repository);
+        }
+    }
+
+    private List<?> fetchOptions(Observation now) throws PostgresException, InterruptedException {
+        List<String> failures = new ArrayList<>();
+        for (MemberView member : now.cluster().members().stream()
+                .filter(other -> !other.name().equals(now.me()))
+                .toList()) {
+            try {
+                if (members.ask(
+                                        member,
+                                        Map.of(
+                                                "action",
+                                                "options",
+                                                BackupSettings.KEY,
+                                                Map.of(
+                                                        "id",
+                                                        now.backup()
+                                                                .orElseThrow()
+                                                                .id())),
+                                        TIMEOUT)
+                                .get("options")
+                        instanceof List<?> options) {
+                    return options;
+                }
+            } catch (PostgresException e) {
+                failures.add(member.name() + ": " + e.getMessage());
+            }
+        }
+        throw new PostgresException(
+                "no member has sent the repository's options " + failures + ": repeat 'regentctl backup enable'");
+    }
+
+    private List<Repository.Backup> list(Repository repository) throws PostgresException, InterruptedException {
+        try {
+            List<Repository.Backup> backups = repository.backupsOf(cluster());
+            latest(backups).ifPresent(last -> records.raise(BackupRecords.BACKUP, last.stop()));
+            listed = Optional.of(backups);
+            listingError = Optional.empty();
+            return backups;
+        } catch (PostgresException e) {
+            listingError = Optional.of(String.valueOf(e.getMessage()));
+            throw e;
+        }
+    }
+
+    private String backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
+            throws PostgresException, InterruptedException {
+        String command = repository.settings().command(files.config(), "archive-push %p");
+        for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(3));
+                !command.equals(sql.query(
+                        "reading archive_command",
+                        Deadline.in(TIMEOUT),
+                        statement -> LocalSql.text(statement, "SHOW archive_command")));
+                wait.pause(Duration.ofMillis(500))) {
+            wait.require(
+                    "waiting for archive_command to take effect, which ALTER SYSTEM or a pending restart can prevent");
+        }
+        // pgBackRest refuses to work until the first checkpoint after a promotion has ended.
+        sql.checkpoint(Deadline.in(RETRY_INTERVAL));
+        boolean full = requestedFull
+                || BackupRecords.isOlder(
+                        latest(list(repository).stream()
+                                        .filter(Repository.Backup::full)
+                                        .toList())
+                                .map(Repository.Backup::start),
+                        FULL_INTERVAL);
+        repository.copy(
+                "Taking a " + (full ? "full" : "differential") + " backup",
+                progress,
+                List.of("--type=" + (full ? "full" : "diff"), "backup"));
+        Repository.Backup taken = latest(list(repository)).orElseThrow();
+        return "The backup %s of %s MB took %s s."
+                .formatted(
+                        taken.label(),
+                        taken.bytes() >> 20,
+                        Duration.between(taken.start(), taken.stop()).toSeconds());
+    }
+
+    /** A recovery to a time stops at the next commit, so this makes one. */
+    private String mark(Repository repository) throws PostgresException, InterruptedException {
+        String name = "pgregent-" + UUID.randomUUID();
+        sql.runLong(
+                "creating a restore point",
+                Deadline.in(TIMEOUT),
+                statement -> statement.execute("SELECT txid_current(), pg_create_restore_point('" + name + "')"));
+        sql.checkpoint(Deadline.in(RETRY_INTERVAL));
+        repository.flush();
+        // Shortly after a failover, the former primary's last files may still be on their way.
+        for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(2));
+                !archive.isComplete();
+                wait.pause(Duration.ofMillis(200))) {
+            wait.require("archiving the WAL of the former primary");
+        }
+        return name;
+    }
+
+    /** Carries out the request of an authenticated caller. It blocks, but backups and restores become jobs. */
+    public Map<String, Object> handle(Map<String, Object> request)
+            throws PostgresException, IOException, InterruptedException {
+        return switch (String.valueOf(request.get("action"))) {
+            case "jobs" ->
+                Map.of(
+                        "backup",
+                        backup.toJson(),
+                        "restore",
+                        restores.job.toJson(),
+                        "connection",
+                        BackupSettings.quoted(restores.copy.connection()),
+                        "id",
+                        seen.flatMap(Observation::backup)
+                                .map(BackupSettings::id)
+                                .orElse(""));
+            case "discard" -> restores.startRemoval();
+            default ->
+                handle(
+                        request,
+                        repository(BackupSettings.of(request)
+                                .or(() -> seen.flatMap(Observation::backup))
+                                .orElseThrow(() -> new PostgresException(
+                                        "backups are not enabled: run 'regentctl backup enable'"))));
+        };
+    }
+
+    private Map<String, Object> handle(Map<String, Object> request, Repository repository)
+            throws PostgresException, IOException, InterruptedException {
+        return switch (String.valueOf(request.get("action"))) {
+            case "prepare" ->
+                prepare(repository, request.get("options") instanceof List<?> options ? options : List.of());
+            case "forget" ->
+                Map.of(
+                        "deleted",
+                        !seen.flatMap(Observation::backup)
+                                        .map(BackupSettings::id)
+                                        .equals(Optional.of(
+                                                repository.settings().id()))
+                                && Files.deleteIfExists(repository.settings().file(files.config())));
+            case "options" -> Map.of("options", repository.options());
+            case "mark" -> Map.of("name", mark(repository));
+            case "list" -> describe(repository);
+            case "backup" ->
+                backup.start(
+                        "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
+            case "verify" -> restores.startDrill(repository);
+            case "restore" -> restores.startRestore(repository, String.valueOf(request.get("to")));
+            default ->
+                throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
+        };
+    }
+
+    /** The primary is asked first. A standby that then finds what it has created uses the same repository. */
+    private Map<String, Object> prepare(Repository repository, List<?> options)
+            throws PostgresException, IOException, InterruptedException {
+        repository.configure(options);
+        if (seen.filter(Observation::isPrimary).isPresent()) {
+            repository.create();
+        }
+        boolean hasBackups = !repository.backups().isEmpty();
+        return sql.runLong(
+                "reading the settings for archiving",
+                Deadline.in(TIMEOUT),
+                statement -> Map.of(
+                        "has_backups",
+                        hasBackups,
+                        "needs_restart",
+                        "off".equals(LocalSql.text(statement, "SHOW archive_mode")),
+                        "has_archive",
+                        !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
+                                .contains(
+                                        LocalSql.text(
+                                                statement,
+                                                "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))));
+    }
+
+    private Map<String, Object> describe(Repository repository) throws PostgresException, InterruptedException {
+        Map<String, Object> json = new TreeMap<>();
+        json.put(
+                "backups",
+                list(repository).stream()
+                        .map(each -> Map.of(
+                                "label",
+                                each.label(),
+                                "full",
+                                each.full(),
+                                "time",
+                                each.restorableFrom().toString(),
+                                "megabytes",
+                                each.bytes() >> 20))
+                        .toList());
+        json.put("program", BackupSettings.quoted(repository.settings().program(files.config())));
+        records.time(BackupRecords.GAP).ifPresent(time -> json.put("gap", time.toString()));
+        records.time(BackupRecords.DRILL_PASSED)
+                .ifPresent(time -> json.put(
+                        "drill",
+                        time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s"));
+        if (seen.filter(Observation::isPrimary).isPresent()) {
+            // The time of archiving says nothing about the content of a file that has waited.
+            Optional.ofNullable(
+                            sql.runLong(
+                                    "reading pg_stat_archiver",
+                                    Deadline.in(TIMEOUT),
+                                    statement -> LocalSql.text(
+                                            statement,
+                                            "SELECT floor(extract(epoch FROM least(last_archived_time, (SELECT min(modification) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'))))::bigint FROM pg_stat_archiver")))
+                    .ifPresent(seconds -> json.put(
+                            "archived",
+                            Instant.ofEpochSecond(Long.parseLong(seconds)).toString()));
+        }
+        return json;
+    }
+
+    /** Cancels the jobs. A restored copy keeps running. */
+    @Override
+    public void close() {
+        threads.shutdownNow();
+        backup.cancel();
+        restores.job.cancel();
+        archive.close();
+    }
+}

@@ -1,0 +1,157 @@
+package org.pgregent.pg.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.Programs;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Runs this node's drills and the operator's copy, one at a time. The methods that start a job return its state. Thread-safe. */
+final class RestoreJobs {
+
+    private static final Logger LOG = LoggerFactory.getLogger(RestoreJobs.class);
+
+    private static final String DRILL = "restore drill";
+    private static final DateTimeFormatter TARGET = DateTimeFormatter.ofPattern(
+                    "yyyy-MM-dd HH:mm:ss.SSSSSSx", Locale.ROOT)
+            .withZone(ZoneOffset.UTC);
+
+    final Job job = new Job();
+    final RestoredCopy copy;
+    private final RestoredCopy drillCopy;
+    private final PgConfigFiles files;
+    private final BackupRecords records;
+    private final Backups.Members members;
+    private final Supplier<ClusterView> cluster;
+
+    RestoreJobs(
+            PgConfigFiles files,
+            Programs programs,
+            BackupRecords records,
+            Backups.Members members,
+            Supplier<ClusterView> cluster) {
+        this.files = files;
+        this.records = records;
+        this.members = members;
+        this.cluster = cluster;
+        this.copy = new RestoredCopy(files, programs, "copy", 5433);
+        this.drillCopy = new RestoredCopy(files, programs, "drill", 5434);
+    }
+
+    /** Removes what a killed agent has left, and cancels a restore before it fills the disk. */
+    void protectDisk() throws IOException, PostgresException, InterruptedException {
+        if (job.isRunning() && copy.lackOfRoom(0).isPresent()) {
+            LOG.warn("Canceling any restore, because the cluster needs the remaining disk space");
+            job.stop(name -> name.startsWith("restore"));
+        } else if (!job.isRunning()
+                && (Files.exists(drillCopy.directory())
+                        || Files.exists(copy.directory()) && copy.target().isEmpty())) {
+            job.start(
+                    "removal of an unfinished copy",
+                    progress -> discard(copy.target().isEmpty()));
+        }
+    }
+
+    /** A failed drill is repeated after a day. */
+    boolean isDrillDue(int days, Repository.Backup latest) throws IOException {
+        return days > 0
+                && !job.isRunning()
+                && BackupRecords.isOlder(records.time(BackupRecords.DRILL_PASSED), Duration.ofDays(days))
+                && BackupRecords.isOlder(records.time(BackupRecords.DRILL_FAILED), Duration.ofDays(1))
+                && drillCopy.lackOfRoom(latest.bytes()).isEmpty();
+    }
+
+    Map<String, Object> startDrill(Repository repository) throws PostgresException {
+        return job.start(DRILL, progress -> drill(repository, progress));
+    }
+
+    Map<String, Object> startRestore(Repository repository, String time)
+            throws PostgresException, InterruptedException {
+        job.stop(DRILL::equals);
+        return job.start("restore to " + time, progress -> restoreTo(repository, Instant.parse(time), progress));
+    }
+
+    Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
+        job.stop(any -> true);
+        return job.start("removal of the copy", progress -> discard(true));
+    }
+
+    /** A recovery to the end of the archive would pass despite a gap, so the drill must reach a restore point that is new. */
+    private String drill(Repository repository, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        Instant began = Instant.now();
+        try {
+            Repository.Backup last = Backups.latest(repository.backupsOf(cluster.get()))
+                    .orElseThrow(() -> new PostgresException("there is no backup yet: run 'regentctl backup now'"));
+            drillCopy.restore(repository, last, "name", markOnPrimary(progress), progress);
+            long seconds = Duration.between(began, Instant.now()).toSeconds();
+            progress.accept("Checking tables and indexes");
+            drillCopy.check();
+            records.raise(BackupRecords.DRILL_BEGAN, began);
+            records.raise(BackupRecords.DRILL_PASSED, Instant.now());
+            return "The drill has passed: the backup %s was recovered up to the present in %s s, and its check found no damage."
+                    .formatted(last.label(), seconds);
+        } catch (PostgresException | IOException e) {
+            records.raise(BackupRecords.DRILL_FAILED, Instant.now());
+            throw e;
+        } finally {
+            drillCopy.discard();
+        }
+    }
+
+    private String markOnPrimary(Consumer<String> progress) throws PostgresException, InterruptedException {
+        progress.accept("Waiting until the primary has archived its latest WAL");
+        MemberView leader =
+                cluster.get().leaderMember().orElseThrow(() -> new PostgresException("the cluster has no leader"));
+        return String.valueOf(members.ask(leader, Map.of("action", "mark"), Duration.ofSeconds(90))
+                .get("name"));
+    }
+
+    private String restoreTo(Repository repository, Instant time, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        String target = TARGET.format(time);
+        if (copy.target().filter(other -> !other.equals(target)).isPresent()) {
+            throw new PostgresException("this node has a copy as of "
+                    + copy.target().get() + ": remove it with 'regentctl restore --discard' first");
+        } else if (copy.target().isEmpty()) {
+            List<Repository.Backup> backups = repository.backupsOf(cluster.get());
+            Repository.Backup base = Backups.latest(backups.stream()
+                            .filter(each -> !time.isBefore(each.restorableFrom()) && time.isBefore(Instant.now()))
+                            .toList())
+                    .orElseThrow(() -> new PostgresException(
+                            backups.isEmpty()
+                                    ? "there is no backup yet"
+                                    : time + " is outside the restorable range, from "
+                                            + backups.get(0).restorableFrom() + " to now"));
+            try {
+                markOnPrimary(progress);
+            } catch (PostgresException e) {
+                LOG.warn("Restoring from the WAL that is archived so far: {}", e.getMessage());
+            }
+            copy.restore(repository, base, "time", target, progress);
+        }
+        copy.start();
+        return "A copy as of " + target + " is running on " + files.config().name() + ". The cluster is unchanged.";
+    }
+
+    private String discard(boolean operatorsCopy) throws PostgresException, InterruptedException {
+        drillCopy.discard();
+        if (operatorsCopy) {
+            copy.discard();
+        }
+        return files.config().name() + " has no " + (operatorsCopy ? "restored" : "unfinished") + " copy now.";
+    }
+}

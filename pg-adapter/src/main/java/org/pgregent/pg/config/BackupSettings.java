@@ -1,0 +1,65 @@
+package org.pgregent.pg.config;
+
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Collectors;
+import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.DynamicConfig;
+
+/**
+ * The section {@code postgresql.backup} of the dynamic configuration, which {@code regentctl backup enable} writes. Anyone can
+ * read that configuration, so the repository's options are in a private file on each node.
+ *
+ * @param id names that file
+ * @param drillDays the interval of restore drills, or zero for none
+ */
+public record BackupSettings(String id, int keepDays, int drillDays) {
+
+    public static final String KEY = "backup";
+
+    /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
+    public static final String NO_ARCHIVE = "true";
+
+    public static Optional<BackupSettings> of(Map<String, Object> postgresql) {
+        Map<String, Object> section = new DynamicConfig(postgresql).section(KEY);
+        return Optional.of(String.valueOf(section.get("id")))
+                .filter(id -> id.matches("r[0-9a-f]{1,32}"))
+                .map(id ->
+                        new BackupSettings(id, days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7)));
+    }
+
+    private static int days(Map<String, Object> section, String key, int least, int fallback) {
+        return Optional.ofNullable(section.get(key))
+                .flatMap(value -> Conversions.integer(value, ""))
+                .filter(days -> days >= least)
+                .map(days -> (int) Math.min(days, 99_999))
+                .orElse(fallback);
+    }
+
+    public static Path directory(PgConfig config) {
+        return config.directories().stateDir().resolve("backup");
+    }
+
+    public Path file(PgConfig config) {
+        return directory(config).resolve(id + ".conf");
+    }
+
+    /** Returns the beginning of a command line of pgBackRest. */
+    public List<String> program(PgConfig config) {
+        return List.of("pgbackrest", "--config=" + file(config), "--stanza=" + config.scope());
+    }
+
+    /** Returns an archive_command or restore_command with these arguments. */
+    public String command(PgConfig config, String arguments) {
+        return quoted(program(config)).replace("%", "%%") + " " + arguments;
+    }
+
+    /** Joins words for the shell. */
+    public static String quoted(List<String> words) {
+        return words.stream()
+                .map(word -> word.matches("[\\w./=-]+") ? word : "'" + word.replace("'", "'\\''") + "'")
+                .collect(Collectors.joining(" "));
+    }
+}

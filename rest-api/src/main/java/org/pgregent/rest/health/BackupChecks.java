@@ -1,0 +1,85 @@
+package org.pgregent.rest.health;
+
+import static org.pgregent.rest.health.Finding.warning;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.pg.backup.BackupStatus;
+import org.pgregent.rest.health.Finding.Check;
+
+/** Judges the backups and the WAL archive, on the primary. */
+record BackupChecks(BackupStatus status, boolean archives, Instant now) {
+
+    private static final Duration AGE_MAX = Duration.ofHours(36);
+    private static final String BACK_UP = "Run 'regentctl backup now'";
+
+    String summary() {
+        return status.settings().isEmpty()
+                ? archives ? "WAL is archived" : "none"
+                : status.latest().map(time -> "taken " + ago(time)).orElse("none yet")
+                        + status.drill()
+                                .map(time -> ", restored in a drill " + ago(time))
+                                .orElse("");
+    }
+
+    List<Finding> findings() {
+        List<Finding> findings = new ArrayList<>();
+        status.gap()
+                .filter(any -> archives)
+                .ifPresent(time -> findings.add(warning(
+                        Check.ARCHIVE,
+                        "The WAL archive got a gap " + ago(time) + ", which no recovery can cross",
+                        status.settings().isPresent()
+                                ? BACK_UP
+                                : "Take a new backup on the primary; with pg_basebackup, give it a --label")));
+        if (status.unconfirmed() > 0) {
+            findings.add(warning(
+                    Check.ARCHIVE,
+                    status.unconfirmed() + " WAL files of the former primary may not be archived yet",
+                    "Check the archive; the agent keeps trying"));
+        }
+        if (status.settings().isPresent()) {
+            backup().or(this::drill).ifPresent(findings::add);
+        } else if (!archives) {
+            findings.add(Finding.notice(
+                    Check.BACKUP,
+                    "WAL is not archived, so no backup can undo a mistake such as DROP TABLE",
+                    "Run 'regentctl backup enable --repo ...'"));
+        }
+        return findings;
+    }
+
+    private Optional<Finding> backup() {
+        return status.error()
+                .map(why -> warning(
+                        Check.BACKUP, "Backups fail: " + why, "Remove that cause, and run 'regentctl backup now'"))
+                .or(() -> status.latest()
+                        .filter(time -> time.plus(AGE_MAX).isBefore(now))
+                        .map(time -> warning(Check.BACKUP, "The latest backup was taken " + ago(time), BACK_UP)))
+                .or(() -> Optional.of(warning(Check.BACKUP, "There is no backup yet", BACK_UP))
+                        .filter(any -> status.latest().isEmpty() && !status.busy()));
+    }
+
+    private Optional<Finding> drill() {
+        int days = status.settings().orElseThrow().drillDays();
+        return status.drillFailed()
+                ? Optional.of(warning(
+                        Check.BACKUP, "The last restore drill has failed", "Run 'regentctl backup verify' to see why"))
+                : Optional.of(Finding.notice(
+                                Check.BACKUP,
+                                "No recent drill has shown that the backups can be restored",
+                                "Run 'regentctl backup verify'"))
+                        .filter(any -> days > 0
+                                && status.drill()
+                                        .filter(time -> time.plus(Duration.ofDays(days + 1L))
+                                                .isAfter(now))
+                                        .isEmpty());
+    }
+
+    private String ago(Instant time) {
+        return Finding.time(Duration.between(time, now)) + " ago";
+    }
+}
