@@ -44,6 +44,7 @@ final class Session {
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
     private volatile boolean connected;
+    private volatile boolean connectedOnce;
     private volatile boolean ended;
     private volatile boolean detached;
     private volatile boolean givenUp;
@@ -79,6 +80,7 @@ final class Session {
             switch (event.getState()) {
                 case SyncConnected -> {
                     connectedSinceNanos = System.nanoTime();
+                    connectedOnce = true;
                     connected = true;
                 }
                 case Expired -> {
@@ -145,8 +147,15 @@ final class Session {
         return detached;
     }
 
-    /** Returns whether the client has stopped reconnecting. The session may still be alive on the server. */
+    /**
+     * Returns whether the client has stopped reconnecting, although the session may still be alive on the server. A
+     * server answers any handshake that it rejects with "expired", and during an election a reconnecting client has
+     * received that answer for a live session. So an expiry is final only when a new client is told the same.
+     */
     boolean needsNewClient() {
+        if (ended) {
+            return connectedOnce;
+        }
         return givenUp || wrongCredentials && System.nanoTime() - refusedSinceNanos > AUTH_RETRY_DELAY.toNanos();
     }
 

@@ -112,7 +112,7 @@ final class Sessions {
 
     /** Replaces a client that has stopped reconnecting, and resumes its session without extending the lease. */
     private void replaceClientIfNeeded() {
-        if (current == null || current.isEnded() || current.isDetached() || !current.needsNewClient()) {
+        if (current == null || current.isDetached() || !current.needsNewClient()) {
             return;
         }
         Session previous = current;

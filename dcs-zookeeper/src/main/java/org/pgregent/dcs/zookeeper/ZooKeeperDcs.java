@@ -83,16 +83,9 @@ public final class ZooKeeperDcs implements Dcs {
             return inAnySession(deadline, session -> new KeyWriter(session, key, deadline)
                     .put(value, expect, CreateMode.PERSISTENT));
         }
-        Optional<Session> session = sessions.of(lease.get());
-        if (session.isEmpty()) {
-            return new WriteResult.LeaseGone();
-        }
-        try {
-            return new KeyWriter(session.get(), key, deadline).put(value, expect, CreateMode.EPHEMERAL);
-        } catch (SessionEndedException ended) {
-            LOG.debug("Could not write {} because the ZooKeeper session has expired", key, ended);
-            return new WriteResult.LeaseGone();
-        }
+        return inSessionOf(lease.get(), session -> new KeyWriter(session, key, deadline)
+                        .put(value, expect, CreateMode.EPHEMERAL))
+                .orElseGet(WriteResult.LeaseGone::new);
     }
 
     @Override
@@ -171,24 +164,20 @@ public final class ZooKeeperDcs implements Dcs {
     @Override
     public boolean renew(Lease lease, Duration timeout) throws DcsException {
         DcsDeadline deadline = DcsDeadline.in(timeout);
-        try {
-            Optional<Session> session = sessions.of(lease);
-            if (session.isEmpty()) {
-                return false;
-            }
-            session.get().heartbeat().recordRenewal();
-            session.get().awaitConnected(deadline);
-            confirm(session.get(), deadline);
-            if (session.get().negotiatedTtl().compareTo(lease.ttl()) < 0) {
-                refuseShortenedSession(session.get(), lease, deadline);
-                return false;
-            }
-            renewedNanos = System.nanoTime();
-            return true;
-        } catch (SessionEndedException ended) {
-            LOG.debug("Could not renew lease {} because the ZooKeeper session has expired", lease.id(), ended);
+        return inSessionOf(lease, session -> renew(session, lease, deadline)).orElse(false);
+    }
+
+    private boolean renew(Session session, Lease lease, DcsDeadline deadline)
+            throws DcsException, SessionEndedException {
+        session.heartbeat().recordRenewal();
+        session.awaitConnected(deadline);
+        confirm(session, deadline);
+        if (session.negotiatedTtl().compareTo(lease.ttl()) < 0) {
+            refuseShortenedSession(session, lease, deadline);
             return false;
         }
+        renewedNanos = System.nanoTime();
+        return true;
     }
 
     /**
@@ -289,6 +278,18 @@ public final class ZooKeeperDcs implements Dcs {
         watches.clear();
         sessions.close();
         embedded.ifPresent(EmbeddedServerSupervisor::close);
+    }
+
+    /** Runs an operation in the session of a lease. Returns empty once a new client has confirmed its expiry. */
+    private <T> Optional<T> inSessionOf(Lease lease, Work<T> work) throws DcsException {
+        for (Optional<Session> session = sessions.of(lease); session.isPresent(); session = sessions.of(lease)) {
+            try {
+                return Optional.of(work.in(session.get()));
+            } catch (SessionEndedException ended) {
+                LOG.debug("ZooKeeper reports that the session of lease {} has expired", lease.id(), ended);
+            }
+        }
+        return Optional.empty();
     }
 
     /** Runs an operation that needs no lease, and repeats it in a new session if the current one has expired. */

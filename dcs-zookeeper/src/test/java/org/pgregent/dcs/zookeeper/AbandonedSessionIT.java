@@ -4,8 +4,15 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
+import java.io.InputStream;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -16,6 +23,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.Lease;
+import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
 /**
@@ -71,6 +79,45 @@ class AbandonedSessionIT {
             }
             servers.started();
             awaitRenewed(dcs, lease);
+        }
+    }
+
+    /** A primary that believed a single such answer would stop although it still holds the leader key. */
+    @Test
+    void theLeaseSurvivesAFalseReportOfItsExpiry() throws Exception {
+        Duration ttl = Duration.ofSeconds(120);
+        servers = ZooKeeperServer.of(1).started();
+        int port = FreePorts.take();
+        List<String> hosts = new ArrayList<>(servers.hosts());
+        hosts.add("127.0.0.1:" + port);
+        Map<String, Object> section = Map.of("hosts", hosts, "tick_time", 500);
+        try (Dcs dcs = new ZooKeeperProvider().connect(new DcsConfig("zookeeper", section, "n1", state, ttl))) {
+            Lease lease = dcs.grant(ttl, CALL);
+            servers.killAll();
+            rejectOneHandshake(port);
+            servers.started();
+            awaitRenewed(dcs, lease);
+        }
+    }
+
+    private static void rejectOneHandshake(int port) throws IOException {
+        try (ServerSocket listener = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {
+            while (true) {
+                try (Socket client = listener.accept()) {
+                    InputStream in = client.getInputStream();
+                    // A handshake begins with its length, and a diagnostic probe with four letters.
+                    if (in.read() == 0) {
+                        // The response has a session timeout of 0 and a password of 16 zero bytes.
+                        client.getOutputStream()
+                                .write(ByteBuffer.allocate(41)
+                                        .putInt(37)
+                                        .putInt(20, 16)
+                                        .array());
+                        in.readAllBytes();
+                        return;
+                    }
+                }
+            }
         }
     }
 
