@@ -1,13 +1,13 @@
 package org.pgregent.config;
 
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.util.Optional;
+import org.pgregent.pg.process.DiskSpace;
 
 /** Locates and checks the state directory, which holds the state that must survive a restart of the agent. */
 public final class StateDirectory {
@@ -25,25 +25,13 @@ public final class StateDirectory {
      * the data directory is the mount point of a container volume. A configured state directory is not checked.
      */
     public static Optional<String> separateVolumeWarning(Path stateDir, Path dataDir) {
-        if (!stateDir.equals(defaultFor(dataDir)) || !isMountPoint(dataDir)) {
+        if (!stateDir.equals(defaultFor(dataDir)) || !DiskSpace.isMountPoint(dataDir)) {
             return Optional.empty();
         }
         return Optional.of("The data directory " + dataDir + " is a mount point, and the state directory " + stateDir
                 + " is outside it. If the state is lost, as when a container is recreated, a partly cloned or rewound data directory"
                 + " is started as if it were complete. Mount the volume one level higher, or set regent.state_dir to a directory"
                 + " that is as persistent as the data");
-    }
-
-    public static boolean isMountPoint(Path directory) {
-        try {
-            // Read the mount table, because comparing device numbers would miss a bind mount.
-            String name = directory.toRealPath().toString().replace(" ", "\\040");
-            return new String(Files.readAllBytes(Path.of("/proc/self/mounts")), StandardCharsets.UTF_8)
-                    .lines()
-                    .anyMatch(line -> line.split(" ", 3)[1].equals(name));
-        } catch (IOException unreadable) {
-            return false;
-        }
     }
 
     /** Checks whether the owner of the data directory can create the state directory, for a check that root runs. */

@@ -13,7 +13,7 @@ import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 
-/** Sends the requests of {@code backup} and {@code restore} to one member. */
+/** Sends the requests of {@code backup}, {@code restore} and {@code upgrade} to one member. */
 record BackupAgent(CtlCommand command, Member member) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
@@ -36,12 +36,16 @@ record BackupAgent(CtlCommand command, Member member) {
     }
 
     Map<String, Object> ask(String action, Map<String, Object> fields) throws CtlException {
+        return ask("/regent/backup", action, fields);
+    }
+
+    Map<String, Object> ask(String path, String action, Map<String, Object> fields) throws CtlException {
         Map<String, Object> request = new HashMap<>(fields);
         request.put("action", action);
         try {
             MemberApi.Answer answer = command.connector()
                     .api()
-                    .send("POST", MemberSelection.api(member) + "/regent/backup", Optional.of(request), TIMEOUT);
+                    .send("POST", MemberSelection.api(member) + path, Optional.of(request), TIMEOUT);
             Map<String, Object> result = Json.object(answer.body())
                     .orElse(Map.of(
                             "error", answer.status() == 501 ? "it runs Patroni or an older agent" : answer.describe()));

@@ -15,6 +15,7 @@ import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
+import org.pgregent.ctl.console.RepositoryOptions;
 import org.pgregent.ctl.rollout.RestartedServers;
 import org.pgregent.ctl.rollout.Rollout;
 import org.pgregent.pg.config.BackupSettings;
@@ -53,6 +54,13 @@ final class BackupCommand extends CtlCommand {
 
     @Parameters(index = "1", paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
+
+    @Option(
+            names = "--repo",
+            paramLabel = "REPO",
+            description = "With enable: s3://BUCKET/PATH, or a directory that all nodes share. The keys for S3 are"
+                    + " read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or asked for.")
+    private String location = "";
 
     @Mixin
     private RepositoryOptions repository = new RepositoryOptions();
@@ -105,7 +113,7 @@ final class BackupCommand extends CtlCommand {
         } else if (state.paused()
                 || !BackupAgent.leader(this, state).member().role().equals("leader")) {
             throw new CtlException("backups cannot be enabled in a standby cluster or while the cluster is paused");
-        } else if (repository.hasSecrets() && !connector().config().flag("restapi.verify_members")) {
+        } else if (repository.hasSecrets(location) && !connector().config().flag("restapi.verify_members")) {
             throw new CtlException(
                     "the agents send the repository's keys to each other: set up TLS with restapi.verify_members on every node first, and use a node's configuration");
         }
@@ -114,14 +122,14 @@ final class BackupCommand extends CtlCommand {
         int days = keep.map(text -> Integer.valueOf(text.replace("d", "")))
                 .or(() -> former.map(BackupSettings::keepDays))
                 .orElse(14);
-        Map<String, Object> section = Map.of("id", id, "repo", repository.location, "keep_days", days);
-        Map<String, Object> request =
-                Map.of(BackupSettings.KEY, section, "options", repository.lines(terminal(), environment()));
+        Map<String, Object> section = Map.of("id", id, "repo", location, "keep_days", days);
+        Map<String, Object> request = Map.of(
+                BackupSettings.KEY, section, "options", repository.lines(location, true, terminal(), environment()));
         boolean same = cluster.config()
                 .map(config -> new DynamicConfig(new DynamicConfig(config.document()).section("postgresql"))
                         .section(BackupSettings.KEY)
                         .get("repo"))
-                .filter(repository.location::equals)
+                .filter(location::equals)
                 .isPresent();
         if (former.isPresent() && !same) {
             confirm("The nodes will forget the present repository, with its keys and passphrase.");

@@ -3,6 +3,8 @@ package org.pgregent.ctl;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
+import org.pgregent.core.model.GenerationKey;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.ScheduleParser;
@@ -13,11 +15,16 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "restore",
         description = {
-            "Run a copy of the database as it was at some time, beside the cluster. Nothing else is changed.",
+            "Run a copy of the database as it was at some time, beside the cluster, or put the whole cluster back to that time.",
             "",
             "Only the user postgres on that node can connect to the copy. It archives nothing, and runs no subscriptions or job schedulers. 'regentctl backup list' shows the possible times."
         },
-        footer = {"", "  regentctl restore --to '2030-01-31 14:05'", "  regentctl restore --discard"})
+        footer = {
+            "",
+            "  regentctl restore --to '2030-01-31 14:05'",
+            "  regentctl restore --discard",
+            "  regentctl restore --replace-cluster"
+        })
 final class RestoreCommand extends CtlCommand {
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
@@ -33,29 +40,103 @@ final class RestoreCommand extends CtlCommand {
     private boolean discard;
 
     @Option(
+            names = "--replace-cluster",
+            description =
+                    "Replace the data of all nodes with the copy, after asking for the cluster's name. Each node keeps its former data, so it needs room for both.")
+    private boolean replace;
+
+    @Option(
+            names = "--no-drain",
+            description = "With --replace-cluster: disconnect clients instead of waiting for their transactions.")
+    private boolean noDrain;
+
+    @Option(names = "--cancel", description = "Abort a replacement that is not committed yet.")
+    private boolean cancel;
+
+    @Option(names = "--discard-former", description = "Delete the data that a replacement has set aside, on all nodes.")
+    private boolean discardFormer;
+
+    @Option(
             names = {"-m", "--member"},
             description = "The node for the copy. Default: this one, or else the leader.")
     private Optional<String> member = Optional.empty();
 
     @Override
     int run() throws CtlException {
-        if (to.isPresent() == discard) {
-            throw new CtlException("specify either --to TIME or --discard");
+        if (Stream.of((to.isPresent() || replace) && !cancel, cancel, discard, discardFormer)
+                        .filter(given -> given)
+                        .count()
+                != 1) {
+            throw new CtlException(
+                    "specify one of --to TIME, --discard, --replace-cluster, --cancel and --discard-former");
         }
         ClusterState state = lastKnownState(name);
+        GenerationDialog dialog = new GenerationDialog(this, state);
+        if (cancel) {
+            dialog.cancel();
+        } else if (discardFormer) {
+            dialog.discardFormer(false);
+        } else if (discard) {
+            agent(state).run("discard", Map.of());
+        } else if (replace) {
+            replace(dialog, agent(state));
+        } else {
+            restore(agent(state));
+            explain(state, agent(state));
+        }
+        return 0;
+    }
+
+    private BackupAgent agent(ClusterState state) throws CtlException {
         Optional<String> own = connector().config().text("name").filter(node -> state.member(node)
                 .isPresent());
         Optional<String> chosen = member.or(() -> own);
-        BackupAgent agent =
-                chosen.isPresent() ? BackupAgent.named(this, state, chosen.get()) : BackupAgent.leader(this, state);
-        if (discard) {
-            agent.run("discard", Map.of());
-            return 0;
-        }
+        return chosen.isPresent() ? BackupAgent.named(this, state, chosen.get()) : BackupAgent.leader(this, state);
+    }
+
+    private void restore(BackupAgent agent) throws CtlException {
         Instant time = ScheduleParser.parse(to.get(), terminal())
                 .map(given -> given.local().toInstant(given.zone().orElseThrow()))
                 .orElseGet(Instant::now);
         agent.run("restore", Map.of("to", time.toString()));
+    }
+
+    private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
+        GenerationKey key = GenerationDialog.key(dialog.askAny("status"));
+        if (!key.isUnderWay() || key.kind() != GenerationKey.Kind.RESTORE || to.isPresent() && !key.isUndecided()) {
+            dialog.requireAbleMembers();
+            if (to.isPresent()) {
+                restore(agent);
+            }
+            Object time = agent.ask("jobs", Map.of()).getOrDefault("copy", "");
+            if (time.equals("")) {
+                throw new CtlException(agent.member().name()
+                        + " has no restored copy: add --to TIME, or name the node that has one with --member");
+            }
+            terminal()
+                    .println("ALL COMMITS AFTER " + time + " WILL DISAPPEAR from the cluster "
+                            + dialog.state().scope() + ", and so will later changes of users and passwords.");
+            terminal()
+                    .println(
+                            "Replication slots begin anew, and a standby cluster must be cloned again. The configuration stays, and the former data is kept on each node.");
+            dialog.warnOfPlainTransfer();
+            dialog.confirmName();
+            key = GenerationDialog.key(dialog.ask(
+                    agent.member(),
+                    "restore",
+                    Map.of(
+                            "drain",
+                            !noDrain,
+                            "highest_timeline",
+                            agent.ask("timeline", Map.of()).getOrDefault("highest", 0))));
+        }
+        dialog.follow(key);
+        terminal()
+                .println(
+                        "The cluster runs on the restored data, and takes a new backup. When you no longer need the former data, run 'regentctl restore --discard-former'.");
+    }
+
+    private void explain(ClusterState state, BackupAgent agent) throws CtlException {
         // Loading a table runs its owner's functions, so a superuser must not do that.
         String primary = state.leader()
                 .map(leader -> "-h " + leader.host().orElse("PRIMARY") + " -p " + leader.port())
@@ -64,8 +145,8 @@ final class RestoreCommand extends CtlCommand {
                 On %s:
                   Connect:            sudo -u postgres psql %s DATABASE
                   Copy a table back:  sudo -u postgres pg_dump %2$s -t TABLE DATABASE | psql -1 -v ON_ERROR_STOP=1 %s -U OWNER DATABASE
+                  Or use it for all:  sudo regentctl restore --replace-cluster
                   Remove the copy:    sudo regentctl restore --discard""".formatted(
                         agent.member().name(), agent.ask("jobs", Map.of()).get("connection"), primary));
-        return 0;
     }
 }

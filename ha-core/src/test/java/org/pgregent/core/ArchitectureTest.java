@@ -31,6 +31,7 @@ class ArchitectureTest {
     private static final String DECIDE = "org.pgregent.core.decide..";
     private static final String STOP = "org.pgregent.core.stop..";
     private static final String SYNC = "org.pgregent.core.sync..";
+    private static final String GENERATION = "org.pgregent.core.generation..";
     private static final String RACE = "org.pgregent.core.race..";
     private static final String RULES = "org.pgregent.core.rules..";
     private static final String AGENT = "org.pgregent.core.agent..";
@@ -88,15 +89,15 @@ class ArchitectureTest {
     @Test
     void decisionLogicUsesOnlyValueTypes() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES))
+                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, GENERATION, RULES))
                 .should(onlyDependOnClassesThat(
-                        isAValue().or(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES)))));
+                        isAValue().or(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, GENERATION, RULES)))));
     }
 
     @Test
     void decisionLogicUsesNoClockRandomnessOrThreads() {
         check(classes()
-                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES))
+                .that(resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, GENERATION, RULES))
                 .should(never(ArchConditions.accessTargetWhere(accessesClockRandomnessOrThreads()))));
     }
 
@@ -127,7 +128,7 @@ class ArchitectureTest {
 
     @Test
     void rulesDependOnlyOnDecisionLogicAndModel() {
-        assertDependsOnlyOn(RULES, RULES, RACE, SYNC, DECIDE, STOP, MODEL);
+        assertDependsOnlyOn(RULES, RULES, RACE, SYNC, GENERATION, DECIDE, STOP, MODEL);
     }
 
     @Test
@@ -149,7 +150,7 @@ class ArchitectureTest {
     void everyClassIsInAKnownPackage() {
         check(classes()
                 .should(ArchConditions.be(
-                        resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, RULES, AGENT, CLUSTER, PORT))));
+                        resideInAnyPackage(MODEL, STOP, DECIDE, RACE, SYNC, GENERATION, RULES, AGENT, CLUSTER, PORT))));
     }
 
     @Test
@@ -160,10 +161,13 @@ class ArchitectureTest {
     @Test
     void onlyDesignatedClassesAccessTheDcs() {
         check(noClasses()
-                .that(describe(
-                        "are none of ClusterReader, MemberWriter, LeaseKeeper, ActionExecutor", type -> !type.getName()
-                                .matches("org\\.pgregent\\.core\\.(agent|cluster)\\."
-                                        + "(ClusterReader|MemberWriter|LeaseKeeper|ActionExecutor)(\\$.*)?")))
+                .that(
+                        describe(
+                                "are none of ClusterReader, MemberWriter, LeaseKeeper, ActionExecutor, GenerationWriter",
+                                type -> !type.getName()
+                                        .matches(
+                                                "org\\.pgregent\\.core\\.(agent|cluster)\\."
+                                                        + "(ClusterReader|MemberWriter|LeaseKeeper|ActionExecutor|GenerationWriter)(\\$.*)?")))
                 .should(ArchConditions.accessTargetWhere(accessesTheDcs())));
     }
 

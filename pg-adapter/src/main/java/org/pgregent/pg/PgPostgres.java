@@ -6,6 +6,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
@@ -40,6 +41,8 @@ import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
+import org.pgregent.pg.generation.GenerationSteps;
+import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
@@ -103,6 +106,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
 
+    /** The generation that the next clone will have. */
+    private volatile Optional<Generation> cloned = Optional.empty();
+
     public PgPostgres(PgConfig config) throws PostgresException {
         this.config = config;
         try {
@@ -151,7 +157,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 dataDirectory,
                 new BaseBackup(config, programs, dataDirectory, passwords, connections),
                 passwords,
-                new BackupClone(files, programs, connections, timelineCheck));
+                new BackupClone(files, programs, connections, timelineCheck, () -> cloned));
         this.identityFile = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
         this.skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
@@ -207,6 +213,30 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     public Backups backups(Backups.Members members) {
         return new Backups(files, programs, sql, connections, members);
+    }
+
+    public PgGenerations generations(Backups backups, Backups.Members members, Runnable waker) throws IOException {
+        GenerationSteps.Server own = new GenerationSteps.Server() {
+            @Override
+            public void requireStopped() throws PostgresException, InterruptedException {
+                process.requireStopped("replacing the data directory");
+            }
+
+            @Override
+            public void replaced() throws PostgresException, IOException {
+                if (Files.exists(config.dataDir())) {
+                    dataDirectory.markComplete();
+                }
+                catchUpPending.set(false);
+                controlData.clearCache();
+                files.forgetStandbyNames();
+            }
+        };
+        return new PgGenerations(
+                config,
+                new GenerationSteps(files, programs, connections, own, backups.restores(), members),
+                next -> cloned = Optional.of(next),
+                waker);
     }
 
     public ParameterCheck parameterCheck() {

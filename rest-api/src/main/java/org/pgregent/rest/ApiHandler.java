@@ -268,14 +268,18 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             }
         }
 
-        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. Backups are polled, and log their own work. */
+        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. Backups and restores are polled, and log their own work. */
         private Level levelOf(Reply reply) {
             boolean changes = MODIFYING_METHODS.contains(request.getMethod());
             boolean rejected = reply.status() == 403
                     || reply.status() == 401
                             && (changes || caller.authorization().isPresent())
                     || changes && (reply.status() == 501 || onlyFailsafe && reply.status() == 503);
-            return (rejected ? rejections.tryAcquire(caller.from()) : changes && !path().equals(Route.BACKUP.path))
+            return (rejected
+                            ? rejections.tryAcquire(caller.from())
+                            : changes
+                                    && !Set.of(Route.BACKUP.path, Route.GENERATION.path)
+                                            .contains(path()))
                     ? Level.INFO
                     : Level.DEBUG;
         }

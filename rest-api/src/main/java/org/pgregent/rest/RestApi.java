@@ -231,6 +231,7 @@ public final class RestApi {
                     PUT_CONFIG,
                     CHECK_CONFIG,
                     BACKUP,
+                    GENERATION,
                     FAILSAFE,
                     SIGTERM,
                     CITUS,

@@ -42,6 +42,7 @@ public enum Route {
     PUT_CONFIG("PUT", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
     CHECK_CONFIG("POST", "/regent/check-config", Access.ADMINISTRATOR, Lane.CHANGE),
     BACKUP("POST", "/regent/backup", Access.AUTHENTICATED, Lane.CHANGE),
+    GENERATION("POST", GenerationApi.PATH, Access.AUTHENTICATED, Lane.CHANGE),
     FAILSAFE("POST", "/failsafe", Access.PRIMARY, Lane.FAILSAFE),
     SIGTERM("POST", "/sigterm", Access.ADMINISTRATOR, Lane.CHANGE),
     CITUS("POST", "/citus", Access.ADMINISTRATOR, Lane.CHANGE),

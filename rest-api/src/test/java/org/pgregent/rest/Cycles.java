@@ -14,6 +14,7 @@ import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -54,7 +55,8 @@ public final class Cycles {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
         Memory memory = Memory.startingAt(0).with(new HandoverMemory(Optional.empty(), handover, Optional.empty()));
         return new Cycle(
                 cluster,

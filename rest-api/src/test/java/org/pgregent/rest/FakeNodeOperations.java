@@ -17,6 +17,7 @@ import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Lsn;
@@ -104,7 +105,8 @@ final class FakeNodeOperations implements NodeOperations {
                 List.of(request),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
         ClusterView cluster = new ClusterView(
                 true,
                 nanos,
@@ -113,6 +115,7 @@ final class FakeNodeOperations implements NodeOperations {
                 Optional.of(new Versioned<>(config, "1")),
                 Optional.of(new LeaderView(ME, Optional.of("lease"), "1")),
                 List.of(),
+                Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),

@@ -19,6 +19,7 @@ import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -60,7 +61,8 @@ class NodeStatusTest {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
         ClusterView cluster = new ClusterView(
                 true,
                 SECOND,
@@ -69,6 +71,7 @@ class NodeStatusTest {
                 Optional.empty(),
                 Optional.of(new LeaderView(ME, Optional.of("lease"), "1")),
                 List.of(),
+                Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),

@@ -62,7 +62,7 @@ record ClusterSettings(
                 new User(replication.name, secret()));
     }
 
-    private static String secret() {
+    static String secret() {
         byte[] bytes = new byte[20];
         new SecureRandom().nextBytes(bytes);
         return HexFormat.of().formatHex(bytes);

@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.ServerList;
@@ -37,6 +38,7 @@ import picocli.CommandLine.Option;
             "Examples",
             "  sudo regent init --nodes 3            three machines; one of them may be a witness ('regent join --witness')",
             "  sudo regent init --nodes 3 --adopt    the same, with this machine's existing database",
+            "  sudo regent init --from-backup REPO   the same, with the database of a lost cluster",
             "  regent init --out DIR --node n1=10.0.0.1 --node n2=10.0.0.2 --witness w=10.0.0.3",
             "                                        only write DIR/n1, DIR/n2 and DIR/w, for a tool such as Ansible"
         })
@@ -53,8 +55,11 @@ public final class InitCommand extends SetupCommand {
             description = "The number of machines, including this one and any witness. Default: 3.")
     private Optional<Integer> count = Optional.empty();
 
-    @Option(names = "--cluster", paramLabel = "NAME", description = "The cluster's name. Default: ${DEFAULT-VALUE}.")
-    private String scope = "main";
+    @Option(
+            names = "--cluster",
+            paramLabel = "NAME",
+            description = "The cluster's name. Default: main, or that of the backup.")
+    private Optional<String> scope = Optional.empty();
 
     @Option(
             names = "--postgres-version",
@@ -90,6 +95,11 @@ public final class InitCommand extends SetupCommand {
     private Optional<String> memory = Optional.empty();
 
     @Mixin
+    private FromBackup.Options backup = new FromBackup.Options();
+
+    private Optional<FromBackup> restored = Optional.empty();
+
+    @Mixin
     private Machine.Options local = new Machine.Options();
 
     @Mixin
@@ -111,7 +121,9 @@ public final class InitCommand extends SetupCommand {
     private List<String> witnesses = new ArrayList<>();
 
     @Override
-    void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
+    void run()
+            throws PostgresException, IOException, GeneralSecurityException, ConfigException, CtlException,
+                    InterruptedException {
         if (out.isPresent()
                 ? named.isEmpty()
                         || adopt
@@ -120,6 +132,10 @@ public final class InitCommand extends SetupCommand {
                 : !named.isEmpty() || !witnesses.isEmpty()) {
             throw new SetupException(
                     "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
+        }
+        if (backup.location.isPresent() ? adopt || out.isPresent() || version.isPresent() : backup.to.isPresent()) {
+            throw new SetupException(
+                    "--from-backup excludes --adopt, --out and --postgres-version, and --to needs it: see 'regent init --help'");
         }
         memoryBytes();
         if (out.isPresent()) {
@@ -134,8 +150,13 @@ public final class InitCommand extends SetupCommand {
         Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
         Node own = machine.node();
         Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
-        ClusterSettings settings = ClusterSettings.generate(
-                scope, adopted.isPresent() ? adopted.get().version() : postgresVersion(), adopt);
+        if (backup.location.isPresent()) {
+            restored = Optional.of(new FromBackup(backup, local.base, scope));
+        }
+        int major = restored.isPresent()
+                ? restored.get().version()
+                : adopted.isPresent() ? adopted.get().version() : postgresVersion();
+        ClusterSettings settings = ClusterSettings.generate(scope.orElse("main"), major, adopt);
         NodeFiles.Layout layout = machine.newLayout(settings.postgresVersion());
         Map<String, Object> shared = Map.of();
         if (adopted.isPresent()) {
@@ -153,9 +174,29 @@ public final class InitCommand extends SetupCommand {
                     "to make it the first node, add --adopt; to leave it alone, use another --port");
         }
 
-        System.out.println("Creating the cluster " + scope + " with PostgreSQL " + settings.postgresVersion()
+        create(
+                machine,
+                machines,
+                restored.isPresent() ? restored.get().restore(scope, layout.bin()) : settings,
+                layout,
+                adopted,
+                shared);
+        restored.ifPresent(done -> System.out.println(done.advice()));
+    }
+
+    private void create(
+            Machine machine,
+            int machines,
+            ClusterSettings settings,
+            NodeFiles.Layout layout,
+            Optional<DebianServer> adopted,
+            Map<String, Object> shared)
+            throws IOException, GeneralSecurityException, ConfigException, CtlException, PostgresException,
+                    InterruptedException {
+        Node own = machine.node();
+        System.out.println("Creating the cluster " + settings.scope() + " with PostgreSQL " + settings.postgresVersion()
                 + "; this is " + own.name() + " (" + own.address() + ").");
-        Authority ca = Authority.create(scope);
+        Authority ca = Authority.create(settings.scope());
         try (Invitation invitation = new Invitation(own.address(), inviting, ca, settings)) {
             try {
                 List<Node> nodes = new ArrayList<>(List.of(own));
@@ -179,6 +220,9 @@ public final class InitCommand extends SetupCommand {
                             "The database was not stopped. Repeat the commands on all machines; 'regent join' says what to remove first");
                     machine.start(() -> {});
                 } else {
+                    if (restored.isPresent()) {
+                        restored.get().install(layout.data());
+                    }
                     machine.start(invitation::start);
                     invitation.awaitAgents("The other nodes keep their configuration and wait for it");
                 }
@@ -187,7 +231,7 @@ public final class InitCommand extends SetupCommand {
                         .allMatch(node -> state.member(node.name())
                                 .filter(InitCommand::isReady)
                                 .isPresent()));
-            } catch (IOException | CtlException e) {
+            } catch (IOException | CtlException | PostgresException e) {
                 invitation.fail(e);
                 throw e;
             }
@@ -228,7 +272,15 @@ public final class InitCommand extends SetupCommand {
         if (!noPooler && !obstacle.isEmpty()) {
             System.out.println("The cluster gets no pooler for now. " + obstacle + ".");
         }
-        return NodeFiles.bootstrap(settings, adopted, parameters, !noPooler && obstacle.isEmpty(), layout.bin());
+        boolean pooler = !noPooler
+                && obstacle.isEmpty()
+                && restored.map(FromBackup::hadPooler).orElse(true);
+        return NodeFiles.bootstrap(
+                settings,
+                restored.map(lost -> lost.shared(parameters, pooler)).orElse(adopted),
+                parameters,
+                pooler,
+                layout.bin());
     }
 
     /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
@@ -295,8 +347,8 @@ public final class InitCommand extends SetupCommand {
             throw new SetupException(
                     directory + " is not empty and may hold the secrets of a cluster: specify a new directory");
         }
-        ClusterSettings settings = ClusterSettings.generate(scope, postgresVersion(), false);
-        Authority ca = Authority.create(scope);
+        ClusterSettings settings = ClusterSettings.generate(scope.orElse("main"), postgresVersion(), false);
+        Authority ca = Authority.create(settings.scope());
         ServerList servers = Node.serversOf(nodes);
         Path draft = Files.createTempDirectory(
                 Files.createDirectories(directory.toAbsolutePath().getParent()), ".regent-");

@@ -82,4 +82,16 @@ final class LocalServer {
         SetupCommand.execute(
                 "sh", "-c", "! systemctl is-active --quiet pgbouncer 2>/dev/null || systemctl reload pgbouncer");
     }
+
+    /** Replaces the configuration with which the stopped agent will fill an empty DCS. */
+    void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
+        AsUser.Result result = SetupCommand.postgres()
+                .shell(
+                        "umask 077 && cat >\"$1.new\" && mv \"$1.new\" \"$1\"",
+                        Json.spaced(document).getBytes(StandardCharsets.UTF_8),
+                        dataDir + "/patroni.dynamic.json");
+        if (result.code() != 0) {
+            throw new SetupException(result.output().strip());
+        }
+    }
 }

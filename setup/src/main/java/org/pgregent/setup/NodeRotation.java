@@ -17,7 +17,6 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.HarmlessSettings;
-import org.pgregent.config.StateDirectory;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.ConfigSource;
@@ -198,7 +197,7 @@ final class NodeRotation {
             case LOCK_SUPERUSER -> lockSuperuser();
             case AWAIT_PAUSE -> awaitPause();
             case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
-            case ERASE_QUORUM -> eraseQuorum();
+            case ERASE_QUORUM -> eraseQuorum(config, config.stateDir());
             case REPLACE_FILES -> replaceFiles();
             case SET_PASSWORDS -> setPasswords();
             case START_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
@@ -264,8 +263,8 @@ final class NodeRotation {
         }
     }
 
-    /** The stored keys can be read only with the former secret, so the agents form a new quorum. An intruder may have planted members and floors, so they also forget those. */
-    private void eraseQuorum() throws IOException, InterruptedException {
+    /** The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory, they also forget the members and floors, which an intruder may have planted. */
+    static void eraseQuorum(ClientConfig config, Optional<Path> stateDir) throws IOException, InterruptedException {
         String dataDir = SetupCommand.text(config, "zookeeper.embedded.data_dir");
         AsUser.Result result = SetupCommand.postgres()
                 .shell(
@@ -273,11 +272,7 @@ final class NodeRotation {
                         new byte[0],
                         dataDir,
                         config.text("zookeeper.embedded.log_dir").orElse(dataDir),
-                        config.text("regent.state_dir")
-                                .or(() -> config.text("postgresql.data_dir")
-                                        .map(data -> StateDirectory.defaultFor(Path.of(data))
-                                                .toString()))
-                                .orElse(""));
+                        stateDir.map(Path::toString).orElse(""));
         if (result.code() != 0) {
             throw new SetupException(result.output().strip());
         }

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.HttpMemberApi;
@@ -53,14 +54,20 @@ abstract class SetupCommand implements Callable<Integer> {
         try {
             run();
             return 0;
-        } catch (IOException | GeneralSecurityException | ConfigException | CtlException | IllegalArgumentException e) {
+        } catch (IOException
+                | GeneralSecurityException
+                | ConfigException
+                | CtlException
+                | PostgresException
+                | IllegalArgumentException e) {
             System.err.println("Error: " + Terminal.harmless(describe(e)));
             return 1;
         }
     }
 
     abstract void run()
-            throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException;
+            throws PostgresException, IOException, GeneralSecurityException, ConfigException, CtlException,
+                    InterruptedException;
 
     static String describe(Exception e) {
         return e instanceof FileSystemException file && file.getReason() == null

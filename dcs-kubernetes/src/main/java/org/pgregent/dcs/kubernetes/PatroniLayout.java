@@ -21,7 +21,7 @@ final class PatroniLayout implements Layout {
     private static final String MEMBERS = "/members/";
     private static final String OPTIME = "optime";
     private static final Pattern KEY = Pattern.compile(
-            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain|regent_removed)|(.*)/members/[^/]+");
+            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain|regent_removed|regent_generation)|(.*)/members/[^/]+");
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -115,6 +115,7 @@ final class PatroniLayout implements Layout {
                 new KeyMapping(prefix + "/history", config, "history"),
                 new KeyMapping(prefix + "/regent_drain", config, "regent_drain"),
                 new KeyMapping(prefix + "/regent_removed", config, "regent_removed"),
+                new KeyMapping(prefix + "/regent_generation", config, "regent_generation"),
                 new JsonFieldsMapping(
                         prefix + "/sync",
                         object(prefix, "-sync"),

@@ -48,6 +48,7 @@ final class ActionExecutor {
     private final FailsafeKeeper failsafe;
     private final PostgresTasks postgresTasks;
     private final PendingRequests requests;
+    private final GenerationWriter generation;
     private Optional<String> claim = Optional.empty();
     private Optional<ExitStatus> exitStatus = Optional.empty();
 
@@ -70,6 +71,7 @@ final class ActionExecutor {
         this.failsafe = failsafe;
         this.postgresTasks = postgresTasks;
         this.requests = requests;
+        this.generation = new GenerationWriter(dcs, layout);
     }
 
     Optional<String> claim() {
@@ -135,6 +137,13 @@ final class ActionExecutor {
             return writeAsLeader(layout.drain(), layout.renderDrain(write.key()), write.seenVersion(), c);
         } else if (action instanceof Action.DeleteDrain delete) {
             return deleteAsLeader(layout.drain(), delete.seenVersion(), c);
+        } else if (action instanceof Action.WriteGeneration write) {
+            return generation.write(write.next(), c);
+        } else if (action instanceof Action.ResetKeys reset) {
+            return isLeaseStillValid() && generation.reset(reset, c);
+        } else if (action instanceof Action.BeginStep begin) {
+            postgresTasks.begin(begin, c.cluster());
+            return true;
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
             return writeFailover(FailoverRequest.NONE, clear.seenVersion(), c);
@@ -197,7 +206,11 @@ final class ActionExecutor {
                 return false;
             }
             postgresTasks.start(
-                    task, c.settings(), c.settings().postgresIn(c.cluster(), c.node()), guard::acknowledged);
+                    task,
+                    c.settings(),
+                    c.settings().postgresIn(c.cluster(), c.node()),
+                    c.cluster().generation(),
+                    guard::acknowledged);
             if (task instanceof Action.Reinitialize reinit) {
                 requests.answer(reinit.requestId(), new PendingRequests.Answer(true, "reinitialize started"));
             }
@@ -435,14 +448,14 @@ final class ActionExecutor {
         return true;
     }
 
-    private static boolean written(String key, WriteResult result) {
+    static boolean written(String key, WriteResult result) {
         if (!result.written()) {
             LOG.info("DCS key {} was not updated, because it has changed since it was read: {}", key, result);
         }
         return result.written();
     }
 
-    private static Expect atOrAbsent(Optional<String> version) {
+    static Expect atOrAbsent(Optional<String> version) {
         return version.<Expect>map(v -> Expect.at(new Version(v))).orElse(Expect.absent());
     }
 }

@@ -19,6 +19,7 @@ import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Rule;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
@@ -113,13 +114,15 @@ public final class Agent implements AutoCloseable {
                 ports.dcs(), layout, ports.clock(), new MemberFields(() -> this.local.addresses(), OWN_VERSION));
         this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
         this.requests = new PendingRequests(ports.waker());
-        PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
+        PostgresTasks work = new PostgresTasks(
+                ports.postgres(), ports.generations(), ports.scripts(), tasks, lease, ports.clock(), check);
         this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base());
         this.evidence = new EvidenceKeeper(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
                 () -> this.local,
                 ports.postgres(),
                 ports.clients(),
+                ports.generations(),
                 ports.guard(),
                 lease,
                 tasks,
@@ -425,6 +428,9 @@ public final class Agent implements AutoCloseable {
         Announcement announcement = Announcement.after(decision, done, node, settings);
         Map<String, Object> fields = new TreeMap<>(announcement.fields());
         fields.putAll(announced);
+        if (cluster.generationKey().isPresent() || !node.generation().equals(GenerationView.NONE)) {
+            fields.put(GenerationView.FIELD, node.generation().fields());
+        }
         evidence.lostFloors().ifPresent(floors -> fields.put(StatusView.FLOORS, floors.fields()));
         memberWriter.publish(
                 cluster,

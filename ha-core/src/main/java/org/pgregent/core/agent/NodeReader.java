@@ -5,11 +5,13 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clients;
+import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
@@ -26,6 +28,7 @@ final class NodeReader {
     private final Supplier<LocalNode> local;
     private final Postgres postgres;
     private final Clients clients;
+    private final Generations generations;
     private final Guard guard;
     private final LeaseKeeper lease;
     private final TaskRunner tasks;
@@ -39,6 +42,7 @@ final class NodeReader {
             Supplier<LocalNode> local,
             Postgres postgres,
             Clients clients,
+            Generations generations,
             Guard guard,
             LeaseKeeper lease,
             TaskRunner tasks,
@@ -50,6 +54,7 @@ final class NodeReader {
         this.local = local;
         this.postgres = postgres;
         this.clients = clients;
+        this.generations = generations;
         this.guard = guard;
         this.lease = lease;
         this.tasks = tasks;
@@ -68,6 +73,7 @@ final class NodeReader {
             boolean withSessions) {
         // Read the task state first, so that the PostgreSQL state includes the effects of a task seen as finished.
         var task = tasks.view();
+        GenerationView generation = generations.observe();
         PostgresView pg = postgres.observe(timeout);
         Optional<List<ClientsView.Session>> sessions =
                 withSessions && pg.isPrimary() ? sessions(timeout) : Optional.empty();
@@ -87,7 +93,8 @@ final class NodeReader {
                 requests.view(),
                 membershipRecord.read(),
                 failsafe.view(peers.view()),
-                new ClientsView(clients.drainTimeout(), clients.poolers(), sessions));
+                new ClientsView(clients.drainTimeout(), clients.poolers(), sessions),
+                generation);
     }
 
     private Optional<List<ClientsView.Session>> sessions(Duration timeout) {

@@ -4,6 +4,7 @@ import java.util.function.LongSupplier;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
+import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
@@ -22,5 +23,6 @@ public record Ports(
         Tasks tasks,
         Scripts scripts,
         Clients clients,
+        Generations generations,
         LongSupplier randomSeeds,
         Runnable waker) {}

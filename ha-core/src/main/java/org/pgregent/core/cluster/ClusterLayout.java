@@ -18,6 +18,7 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -92,13 +93,18 @@ public final class ClusterLayout {
         return base + "/regent_removed";
     }
 
+    /** A pgregent-specific key; see {@link GenerationKey}. */
+    public String generation() {
+        return base + "/regent_generation";
+    }
+
     public String member(NodeName name) {
         return base + "/members/" + name.value();
     }
 
     /** Returns the keys whose change triggers an HA cycle. Member keys and /status change too often for that. */
     public Set<String> watchedKeys() {
-        return Set.of(leader(), initialize(), config(), failover(), sync(), failsafe(), drain());
+        return Set.of(leader(), initialize(), config(), failover(), sync(), failsafe(), drain(), generation());
     }
 
     /** Parses a DCS snapshot. {@code readNanos} is the monotonic time just before the read was sent. */
@@ -134,6 +140,9 @@ public final class ClusterLayout {
                         ? previous.history()
                         : snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
                 snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))),
+                snapshot.get(generation())
+                        .map(e -> new Versioned<>(
+                                GenerationKey.of(Json.object(e.text()).orElse(Map.of())), version(e))),
                 snapshot.get(removed())
                         .filter(e -> e.text().matches("[0-9]{1,18}"))
                         .map(e -> Evidence.ofRemoval(Long.parseLong(e.text())))
@@ -324,7 +333,7 @@ public final class ClusterLayout {
         return Json.write(fields);
     }
 
-    public byte[] renderObject(Map<String, Object> fields) {
+    public byte[] renderObject(Map<String, ?> fields) {
         return Json.write(fields);
     }
 

@@ -11,6 +11,9 @@ import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.Floors;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
@@ -78,6 +81,14 @@ public sealed interface Action {
     record WriteDrain(DrainKey key, Optional<String> seenVersion) implements Action {}
 
     record DeleteDrain(String seenVersion) implements Action {}
+
+    /** Writes the /regent_generation key if it is as this HA cycle has read it. Any node may do so. */
+    record WriteGeneration(GenerationKey next) implements Action {}
+
+    /** Makes /status, /sync, /history and /initialize describe a new generation, and then writes {@code next}. */
+    record ResetKeys(Generation generation, Optional<SyncView> sync, GenerationKey next) implements Action {}
+
+    record BeginStep(GenerationView.Step step, long change) implements Action {}
 
     record ClearFailover(String seenVersion) implements Action {}
 

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.DrainKey;
+import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.stop.Phase;
@@ -32,7 +33,7 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
      * @param stopped whether the key's leader has been seen to stop PostgreSQL. It may be running again and still refuse
      *     clients, as in strict mode
      */
-    public record Seen(String version, long sinceNanos, boolean stopped, boolean holds) {}
+    public record Seen(String version, long sinceNanos, Duration extension, boolean stopped, boolean holds) {}
 
     DrainMemory updated(Situation s) {
         boolean inProgress = s.node().shutdownRequested()
@@ -51,12 +52,17 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
 
     private Seen see(Situation s, Versioned<DrainKey> key) {
         Seen known = seen.filter(last -> last.version().equals(key.version()))
-                .orElseGet(() -> new Seen(key.version(), s.cluster().readNanos(), false, true));
+                .orElseGet(() -> new Seen(key.version(), s.cluster().readNanos(), Duration.ZERO, false, true));
         boolean stopped = known.stopped()
                 || s.cluster().members().stream()
                         .noneMatch(m ->
                                 m.name().value().equals(key.value().leader()) && m.isRunning() && m.reportsPrimary());
-        Duration limit = key.value().timeout().plus(stopped ? HOLD_MAX : STOP_GRACE);
+        GenerationKey change = s.cluster().change();
+        // An upgrade can take longer than any other stop, and so can the start that follows its abort.
+        boolean replacesData = change.isUnderWay() && change.stage() != GenerationKey.Stage.PREPARING;
+        Duration extension = replacesData ? change.pause() : known.extension();
+        Duration limit =
+                key.value().timeout().plus(stopped ? HOLD_MAX : STOP_GRACE).plus(extension);
         // Patroni does not delete the key, and without the DCS this node would not learn that it was deleted.
         boolean endIsVisible = s.cluster().reachable()
                 && s.cluster().leaderMember().map(MemberView::runsPgregent).orElse(true);
@@ -67,6 +73,7 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
         return new Seen(
                 known.version(),
                 known.sinceNanos(),
+                extension,
                 stopped,
                 known.holds()
                         && endIsVisible

@@ -23,6 +23,7 @@ public record Memory(
         SyncMemory sync,
         StandbyMemory standby,
         SlotMemory slots,
+        GenerationMemory generation,
         TaskMemory tasks) {
 
     public sealed interface Part
@@ -37,6 +38,7 @@ public record Memory(
                     RestartMemory,
                     SyncMemory,
                     StandbyMemory,
+                    GenerationMemory,
                     SlotMemory,
                     TaskMemory {}
 
@@ -56,6 +58,7 @@ public record Memory(
                 SyncMemory.NONE,
                 StandbyMemory.NONE,
                 SlotMemory.NONE,
+                GenerationMemory.NONE,
                 TaskMemory.NONE);
     }
 
@@ -77,6 +80,7 @@ public record Memory(
                 last.sync.updated(s),
                 last.standby.updated(s),
                 last.slots.updated(s),
+                last.generation.updated(s),
                 last.tasks.updated(s));
     }
 
@@ -116,6 +120,7 @@ public record Memory(
                 next instanceof SyncMemory part ? part : sync,
                 next instanceof StandbyMemory part ? part : standby,
                 next instanceof SlotMemory part ? part : slots,
+                next instanceof GenerationMemory part ? part : generation,
                 next instanceof TaskMemory part ? part : tasks);
     }
 }

@@ -34,6 +34,7 @@ public record ClusterView(
         Optional<Versioned<FailsafeMap>> failsafe,
         Optional<Versioned<List<HistoryEntry>>> history,
         Optional<Versioned<DrainKey>> drain,
+        Optional<Versioned<GenerationKey>> generationKey,
         Evidence evidence,
         boolean outdated) {
 
@@ -45,6 +46,7 @@ public record ClusterView(
             Optional.empty(),
             Optional.empty(),
             List.of(),
+            Optional.empty(),
             Optional.empty(),
             Optional.empty(),
             Optional.empty(),
@@ -75,6 +77,7 @@ public record ClusterView(
                 failsafe,
                 history,
                 drain,
+                generationKey,
                 evidence,
                 outdated);
     }
@@ -84,8 +87,11 @@ public record ClusterView(
      * key, and its /sync key counts only for a primary, which corrects it, or after this node has written it.
      */
     public ClusterView correctedBy(Evidence saved, NodeView node) {
+        List<MemberView> current = generation()
+                .map(now -> members.stream().map(member -> member.seenIn(now)).toList())
+                .orElse(members);
         // A node that was restored together with the DCS has no evidence, so the others publish theirs.
-        Floors known = members.stream()
+        Floors known = current.stream()
                 .filter(member ->
                         !member.name().equals(node.name()) && !node.postgres().isPrimary())
                 .map(MemberView::savedFloors)
@@ -101,7 +107,7 @@ public record ClusterView(
                 initialize,
                 config,
                 leader,
-                members,
+                current,
                 lower
                         ? status.map(key -> new Versioned<>(
                                 key.value().with(known, systemId(), known.last().map(Floor::written)), key.version()))
@@ -111,15 +117,18 @@ public record ClusterView(
                 failsafe,
                 history,
                 drain,
+                generationKey,
                 saved,
                 lower);
     }
 
     /** Whether the /status key shows an earlier position of the primary than these floors do. */
     public boolean isBehind(Floors known) {
-        return known.last()
-                .flatMap(last -> primaryEnd().filter(last.primaryEnd()::isAheadOf))
-                .isPresent();
+        // After the commit of a generation, the keys are those of two clusters until they have been reset.
+        return change().stage() != GenerationKey.Stage.COMMITTED
+                && known.last()
+                        .flatMap(last -> primaryEnd().filter(last.primaryEnd()::isAheadOf))
+                        .isPresent();
     }
 
     /** Returns the last position that a primary has published. Patroni has its timeline only in the /history key. */
@@ -322,5 +331,17 @@ public record ClusterView(
 
     public SyncSettings.Mode syncMode() {
         return config.map(Versioned::value).map(SyncSettings.Mode::of).orElse(SyncSettings.Mode.OFF);
+    }
+
+    public GenerationKey change() {
+        return generationKey.map(Versioned::value).orElse(GenerationKey.NONE);
+    }
+
+    /** Returns the generation that a restore or an upgrade has begun, unless an operator has put another database in its place. */
+    public Optional<Generation> generation() {
+        return change().generation()
+                .filter(last -> change().stage() == GenerationKey.Stage.COMMITTED
+                        || !isStandbyCluster()
+                                && systemId().map(last.system()::equals).orElse(true));
     }
 }

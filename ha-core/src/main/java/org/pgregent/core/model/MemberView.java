@@ -6,6 +6,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 
 /** The content of a member key. {@code fields} keeps the original order and includes unknown fields. */
 public record MemberView(NodeName name, Map<String, Object> fields, Optional<String> leaseId, String version) {
@@ -174,5 +175,24 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     /** Returns the floors that this member has saved. It publishes them only while those in the DCS are lower. */
     Floors savedFloors() {
         return fields.get(StatusView.FLOORS) instanceof Map<?, ?> floors ? Floors.of(floors) : Floors.NONE;
+    }
+
+    public Optional<GenerationView> generation() {
+        return fields.get(GenerationView.FIELD) instanceof Map<?, ?> view
+                ? Optional.of(GenerationView.of(view))
+                : Optional.empty();
+    }
+
+    /** The WAL of an earlier generation counts for nothing, and is no source. A server that may accept writes stays visible. */
+    MemberView seenIn(Generation current) {
+        if (!hasData()
+                || generation().filter(own -> own.id() < current.id()).isEmpty()
+                || reportsPrimary() && !reportsDown()) {
+            return this;
+        }
+        Map<String, Object> rest = new LinkedHashMap<>(fields);
+        rest.keySet().removeAll(Set.of("timeline", "xlog_location", "replication_state", StatusView.FLOORS));
+        rest.put("state", mayBecomePrimary() ? state() : "stopped");
+        return new MemberView(name, rest, leaseId, version);
     }
 }

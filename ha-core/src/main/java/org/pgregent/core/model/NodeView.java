@@ -27,7 +27,8 @@ public record NodeView(
         List<NodeRequest.Submitted> requests,
         Membership membership,
         FailsafeView failsafe,
-        ClientsView clients) {
+        ClientsView clients,
+        GenerationView generation) {
 
     public enum Bootstrap {
         /** The configuration has no bootstrap section, so this node never creates a cluster. */
@@ -57,7 +58,8 @@ public record NodeView(
                 requests,
                 membership,
                 failsafe,
-                clients);
+                clients,
+                generation);
     }
 
     public Optional<TaskView> runningTask() {

@@ -5,6 +5,7 @@ import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.generation.GenerationPlanner;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.WriteRight;
 
@@ -127,7 +128,7 @@ final class Fencing {
     }
 
     static Optional<Decision> foreignSystemId(Situation s) {
-        if (!s.systemIdMismatch()) {
+        if (!s.systemIdMismatch() || new GenerationPlanner(s).ownsDataDirectory()) {
             return Optional.empty();
         }
         String ids = s.postgres().systemId().orElseThrow() + " != "

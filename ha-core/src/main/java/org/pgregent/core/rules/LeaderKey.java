@@ -284,11 +284,17 @@ final class LeaderKey {
         if (timeline == 1 ? recordedHistory.isEmpty() : lines.isEmpty() || endsWith(recordedHistory, lines)) {
             return Optional.empty();
         }
+        // The leader changes before a restore did happen, although the restored data may know nothing of them.
+        long first = s.cluster()
+                .generation()
+                .map(generation -> generation.start().timeline().number())
+                .orElse(1L);
         List<HistoryEntry> entries = new ArrayList<>();
         for (HistoryLine line : lines) {
             Optional<HistoryEntry> known = recordedHistory.stream()
                     .filter(e -> e.timeline().equals(line.timeline())
-                            && e.switchPoint().equals(line.switchPoint()))
+                            && (e.switchPoint().equals(line.switchPoint())
+                                    || line.timeline().number() + 1 < first))
                     .findFirst();
             boolean last = line.equals(lines.get(lines.size() - 1));
             entries.add(known.orElseGet(() -> new HistoryEntry(

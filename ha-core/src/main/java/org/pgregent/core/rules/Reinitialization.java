@@ -4,6 +4,7 @@ import java.util.Optional;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.generation.GenerationPlanner;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.NodeRequest.Submitted;
@@ -51,6 +52,9 @@ final class Reinitialization {
     private static Optional<String> refusal(Situation s, NodeRequest.Reinitialize request) {
         if (s.node().shutdownRequested()) {
             return Optional.of("this agent is shutting down");
+        }
+        if (new GenerationPlanner(s).ownsDataDirectory()) {
+            return Optional.of("a restore or an upgrade needs this data directory; see 'regentctl health'");
         }
         if (s.cluster().reachable() && !s.nobodyLeads() && !s.anotherLeads() && !clonesSource(s)) {
             return Optional.of("I am the leader, can not reinitialize");

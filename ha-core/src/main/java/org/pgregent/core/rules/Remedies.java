@@ -60,5 +60,8 @@ final class Remedies {
     static final String STRICT =
             "Start a standby, or allow commits without one: regentctl edit-config -s synchronous_mode_strict=false";
 
+    static final String GENERATION =
+            "A restore or an upgrade replaces the cluster's data, and 'regentctl health' shows how far it is. If no node with the new data is running, start one. If all of them are lost, 'regentctl remove' lets the others go on with the former data.";
+
     private Remedies() {}
 }

@@ -74,6 +74,10 @@ public final class RuleBook {
                             "the primary keeps the member list in the /failsafe key up to date",
                             FailsafeLeader::updateFailsafeKey)),
             ruleGroup(
+                    "A new generation of the cluster",
+                    always -> true,
+                    rule("a restore or an upgrade replaces the data of all nodes", NewGeneration::decide)),
+            ruleGroup(
                     "Agent shutdown, and the last step of a switchover",
                     always -> true,
                     rule(

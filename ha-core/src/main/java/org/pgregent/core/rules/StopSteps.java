@@ -172,16 +172,22 @@ final class StopSteps {
                         && s.iLead()
                         && !s.busy()
                         && s.postgres().isStopped()
-                ? takeBack(s, s.memory(), "rolling back the handover")
+                ? takeBack(
+                        s,
+                        s.memory(),
+                        s.plannedStop().orElseThrow().purpose() == Purpose.NEW_GENERATION
+                                ? s.cluster().change().kind().description()
+                                : "rolling back the handover")
                 : Optional.empty();
     }
 
     private static Optional<Decision> takeBack(Situation s, Memory next, String why) {
         PlannedStop stop = next.handover().stop().orElseThrow();
         String failure = s.lastFailure(TaskKind.START_PRIMARY);
-        if (s.request()
-                .filter(request -> request.version().equals(stop.request()))
-                .isPresent()) {
+        if (stop.purpose() != Purpose.NEW_GENERATION
+                && s.request()
+                        .filter(request -> request.version().equals(stop.request()))
+                        .isPresent()) {
             return s.then(new Action.ClearFailover(stop.request()), why, next);
         } else if (s.inStandbyCluster()) {
             return s.then(new Action.Wait(), why + ": the cluster has become a standby cluster", s.abandoningStop());

@@ -14,6 +14,7 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -56,7 +57,8 @@ class FailsafeResponderTest {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
         responder.updateState(
                 new ClusterLayout("/c").parse(snapshot, 0), n2, Settings.from(new DynamicConfig(Map.of()), TTL), false);
 

@@ -10,6 +10,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -60,7 +61,8 @@ class MemberFieldsTest {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
     }
 
     private static MemberFields fields(Optional<String> proxyUrl) {

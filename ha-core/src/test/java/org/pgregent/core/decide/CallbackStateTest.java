@@ -16,6 +16,7 @@ import org.pgregent.core.model.ClusterView.LeaderView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -109,6 +110,7 @@ class CallbackStateTest {
                 known.failsafe(),
                 known.history(),
                 Optional.empty(),
+                Optional.empty(),
                 Evidence.NONE,
                 false);
     }
@@ -140,7 +142,8 @@ class CallbackStateTest {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
     }
 
     private static PostgresView postgres(String observed) {

@@ -19,6 +19,7 @@ import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.Floors.Floor;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.LeaseView;
@@ -314,6 +315,7 @@ final class Scenario {
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history),
                 cluster.get("drain").map(leader -> new Versioned<>(new DrainKey(leader, DRAIN_TIMEOUT), "v-drain")),
+                Optional.empty(),
                 evidence(),
                 false);
         return cluster.has("unreachable") ? view.unreachable("the store does not answer") : view;
@@ -466,7 +468,8 @@ final class Scenario {
                 requests(),
                 membership(),
                 failsafe.view(),
-                clients());
+                clients(),
+                GenerationView.NONE);
     }
 
     private ClientsView clients() {
@@ -747,12 +750,15 @@ final class Scenario {
                 new DrainMemory(
                         ago("draining"),
                         memory.has("cooperated"),
-                        ago("drainSeen").map(at -> new DrainMemory.Seen("v-drain", at, memory.has("stopSeen"), true))),
+                        ago("drainSeen")
+                                .map(at -> new DrainMemory.Seen(
+                                        "v-drain", at, Duration.ZERO, memory.has("stopSeen"), true))),
                 new RecoveryMemory(Optional.empty(), verdict(), memory.has("hadSignal")),
                 restartMemory(),
                 SyncTokens.leader(memory, node),
                 SyncTokens.standby(memory),
                 SlotMemory.NONE,
+                new GenerationMemory(Optional.of("v-generation"), ago("stage").orElse(NOW)),
                 new TaskMemory(failures(), 0));
     }
 

@@ -60,8 +60,14 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
     static final String LEFT_RUNNING = "working-primary-is-not-stopped";
     static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
 
+    /** Only the data of the committed generation accepts writes, and an upgrade has every commit. */
+    static final String ONE_GENERATION = "only-the-committed-generation-runs";
+
+    static final String GENERATION_ON_TWO = "a-generation-is-committed-on-two-nodes";
+
     static List<Invariant> all() {
         return List.of(
+                new Invariant(ONE_GENERATION, cluster -> cluster.generations().violation()),
                 new Invariant(ONE_PRIMARY, Invariant::twoPrimaries),
                 new Invariant(WRITABLE_ONLY_UNDER_A_LEASE, Invariant::writableWithoutLease));
     }

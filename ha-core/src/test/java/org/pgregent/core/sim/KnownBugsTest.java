@@ -302,6 +302,7 @@ class KnownBugsTest {
                 c.failsafe(),
                 c.history(),
                 c.drain(),
+                c.generationKey(),
                 Evidence.NONE,
                 false);
         return new Situation(seen, s.node(), s.settings(), s.now(), s.memory());

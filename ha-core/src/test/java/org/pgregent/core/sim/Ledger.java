@@ -272,6 +272,14 @@ final class Ledger {
         cluster.floors().forget();
     }
 
+    /** A new generation was committed, which has its own history. */
+    void replaced(String system) {
+        clusterId = Optional.of(system);
+        startOver();
+        cluster.floors().forget();
+        cluster.syncGuarantee().forget();
+    }
+
     /** Begins the checks anew, after a {@link Setbacks setback} has voided what they had recorded. */
     void startOver() {
         timelineRecorded = 0;
@@ -393,6 +401,7 @@ final class Ledger {
                     // more HA cycle after an election, because the writer may not have seen the new leader yet.
                     case "failover" ->
                         holder || lateButConditional || write.guarded() && leaderSince() < longestCycle();
+                    case "regent_generation" -> write.guarded();
                     default -> holder || lateButConditional;
                 };
         if (!allowed) {
@@ -401,6 +410,9 @@ final class Ledger {
                     write.writer() + " wrote " + write.key() + "=" + write.value()
                             + " while the leader key was held by "
                             + write.holder().orElse("nobody"));
+        }
+        if (write.key().equals("regent_generation")) {
+            cluster.generations().written(write.value().orElseThrow());
         }
         if (write.key().equals("history")) {
             String text = write.value().orElse("");

@@ -255,7 +255,8 @@ final class Liveness {
      * other nodes must elect a leader regardless.
      */
     private boolean canTakePart(SimNode node) {
-        return node.isAgentResponsive()
+        return cluster.generations().isCurrent(node)
+                && node.isAgentResponsive()
                 && cluster.network()
                         .openBothWays(node.index(), cluster.network().dcs())
                 && !node.postgres().diskFull()

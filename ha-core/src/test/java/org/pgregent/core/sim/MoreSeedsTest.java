@@ -24,6 +24,7 @@ class MoreSeedsTest {
         Set<String> decided = new TreeSet<>(rulesWhenTheGuardMissesARenewal());
         decided.addAll(SimulationTest.assertPasses(SimulationTest.SEEDS + 1, SEEDS - SimulationTest.SEEDS));
         decided.addAll(SimulationTest.rulesOfTheFirstSeeds());
+        decided.addAll(SimulationTest.of(1).replacingData(true).run().rules());
         decided.addAll(rulesWhenARunningPrimaryGoesBack());
         assertEveryRuleDecided(decided);
     }

@@ -3,6 +3,7 @@ package org.pgregent.core.sim;
 import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.StandbyNames;
@@ -39,6 +40,7 @@ final class PgServer {
     Optional<String> evidence = Optional.empty();
 
     Optional<String> systemId = Optional.empty();
+    Optional<Generation> generation = Optional.empty();
     Point wal;
     long timelineSeen;
     boolean standbySignal;
@@ -281,6 +283,7 @@ final class PgServer {
     void copied(PgServer source, String controlState) {
         dataDir = DataDir.PRESENT;
         systemId = source.systemId;
+        generation = source.generation;
         wal = source.wal;
         timelineSeen = source.timelineSeen;
         checkpointed();
@@ -314,7 +317,22 @@ final class PgServer {
         };
     }
 
+    void installed(Generation data, Point start) {
+        dataDir = DataDir.PRESENT;
+        generation = Optional.of(data);
+        systemId = Optional.of(data.system().value());
+        wal = start;
+        timelineSeen = start.branch().timeline();
+        checkpointed();
+        control = "shut down";
+        standbySignal = true;
+        upstream = Optional.empty();
+        sync.newClone = false;
+        sync.inFile = StandbyNames.NONE;
+    }
+
     void emptied() {
+        generation = Optional.empty();
         dataDir = DataDir.EMPTY;
         systemId = Optional.empty();
         wal = null;

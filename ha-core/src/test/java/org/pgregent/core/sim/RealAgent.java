@@ -90,7 +90,8 @@ class RealAgent implements SimAgent {
 
     private static boolean isVoluntary(StatusBoard.Cycle cycle) {
         Situation s = situation(cycle);
-        boolean requested = s.node().shutdownRequested()
+        boolean requested = s.cluster().change().isUnderWay()
+                || s.node().shutdownRequested()
                 || s.request().isPresent()
                 || s.plannedStop().isPresent()
                 || s.paused()

@@ -499,6 +499,7 @@ final class RuleMutants {
                 c.failsafe(),
                 c.history(),
                 c.drain(),
+                c.generationKey(),
                 evidence,
                 c.outdated());
         return new Situation(falsified, s.node(), s.settings(), s.now(), s.memory());

@@ -34,6 +34,7 @@ final class SimCluster {
     private final OtherSite otherSite;
     private final Setbacks setbacks;
     private final FloorLedger floors = new FloorLedger(this);
+    private final GenerationChanges generations = new GenerationChanges(this);
     private final SlotConsumer consumer;
     private final SimPooler pooler;
     private final SimAgent.Factory agentFactory;
@@ -154,6 +155,10 @@ final class SimCluster {
 
     FloorLedger floors() {
         return floors;
+    }
+
+    GenerationChanges generations() {
+        return generations;
     }
 
     SlotConsumer consumer() {
@@ -342,6 +347,7 @@ final class SimCluster {
         return syncGuarantee
                 .healthProblem(primary.get())
                 .or(consumer::healthProblem)
-                .or(pooler::healthProblem);
+                .or(pooler::healthProblem)
+                .or(generations::healthProblem);
     }
 }

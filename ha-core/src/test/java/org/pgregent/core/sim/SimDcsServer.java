@@ -89,7 +89,8 @@ final class SimDcsServer {
                 base + "/initialize",
                 base + "/sync",
                 base + "/failsafe",
-                base + "/failover"));
+                base + "/failover",
+                GenerationChanges.KEY));
     }
 
     void audit(java.util.function.Consumer<AppliedWrite> listener) {

@@ -21,6 +21,7 @@ final class SimNode {
     private final SimClock clock;
     private final SimGuard guard;
     private final PgServer postgres;
+    private final SimGenerations generations;
     private Optional<SimProcess> process = Optional.empty();
     private Optional<SimAgent> agent = Optional.empty();
     private Optional<SimDcs> dcs = Optional.empty();
@@ -59,6 +60,7 @@ final class SimNode {
         this.clock = new SimClock(cluster.scheduler(), cluster.random().nextLong(1_000_000_000_000_000L));
         this.guard = new SimGuard(this);
         this.postgres = new PgServer(this);
+        this.generations = new SimGenerations(this);
     }
 
     SimCluster cluster() {
@@ -83,6 +85,10 @@ final class SimNode {
 
     SimGuard guard() {
         return guard;
+    }
+
+    SimGenerations generations() {
+        return generations;
     }
 
     PgServer postgres() {
@@ -220,6 +226,7 @@ final class SimNode {
                         new SimTasks(this, agentProcess),
                         new SimScripts(this, agentProcess),
                         cluster.pooler().seenBy(this, () -> wakeAgent(agentProcess)),
+                        generations.forNewAgent(() -> wakeAgent(agentProcess)),
                         random::nextLong,
                         () -> wakeAgent(agentProcess)));
         SimAgent running = cluster.agentFactory().make(local(), ports);
@@ -260,6 +267,7 @@ final class SimNode {
         }
         if (!reason.equals(lastReason)) {
             lastReason = reason;
+            cluster.generations().decided(reason);
             cluster.trace().add(name(), "HA cycle: " + reason);
         }
     }

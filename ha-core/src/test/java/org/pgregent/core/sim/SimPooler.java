@@ -51,8 +51,10 @@ final class SimPooler {
         if (!paused || !anyAgent) {
             resumableSince = now;
         }
-        Duration limit =
-                DRAIN_TIMEOUT.plus(DrainMemory.HOLD_MAX).plus(cluster.operator().longestTtl());
+        Duration limit = DRAIN_TIMEOUT
+                .plus(DrainMemory.HOLD_MAX)
+                .plus(cluster.generations().pause())
+                .plus(cluster.operator().longestTtl());
         if (now - resumableSince > limit.toNanos()) {
             cluster.violated(Invariant.EVERY_PAUSE_ENDS, "the pooler has been paused for " + limit.toSeconds() + " s");
         }

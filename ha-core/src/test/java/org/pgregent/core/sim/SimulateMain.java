@@ -23,6 +23,7 @@ final class SimulateMain {
         private boolean hashes;
         private boolean keepGoing;
         private boolean machineFreeze;
+        private boolean generations;
         private int nodes;
         private String mode = Mode.ANY;
         private int jobs = Runtime.getRuntime().availableProcessors();
@@ -72,6 +73,7 @@ final class SimulateMain {
                 case "--unreached" -> {}
                 case "--hashes" -> options.hashes = true;
                 case "--keep-going" -> options.keepGoing = true;
+                case "--generations" -> options.generations = true;
                 case "--machine-freeze" -> options.machineFreeze = true;
                 case "--mutant" -> mutant(options, ++i < args.length ? args[i] : "");
                 default -> throw new IllegalArgumentException("unknown option " + args[i]);
@@ -157,7 +159,9 @@ final class SimulateMain {
         double seconds = (System.nanoTime() - began) / 1e9;
         if (failed.isPresent()) {
             String replay = options.mutantName.isEmpty() ? "" : " --mutant " + options.mutantName;
-            System.out.println(failed.get().report(options.trace ? Integer.MAX_VALUE : 60) + replay);
+            System.out.println(failed.get().report(options.trace ? Integer.MAX_VALUE : 60)
+                    + replay
+                    + (options.generations ? " --generations" : ""));
             return 1;
         }
         if (!failedSeeds.isEmpty()) {
@@ -191,6 +195,7 @@ final class SimulateMain {
                         Duration.ofMinutes(options.minutes))
                 .converges(Duration.ofMinutes(3))
                 .with(options.mutant)
+                .replacingData(options.generations)
                 .keepingTheTrace(options.trace);
         return options.faults.isEmpty() ? simulation : simulation.focusedOn(options.faults, Duration.ofSeconds(10));
     }

@@ -1,6 +1,7 @@
 package org.pgregent.core.sim;
 
 import java.time.Duration;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -84,6 +85,7 @@ final class Simulation {
     private Optional<Duration> converges = Optional.empty();
     private UnaryOperator<Setup> focus = UnaryOperator.identity();
     private boolean keepTrace;
+    private boolean replacesData;
     private Mutant mutant = Mutant.NONE;
     private Optional<SimAgent.Factory> maker = Optional.empty();
 
@@ -123,6 +125,12 @@ final class Simulation {
         return this;
     }
 
+    /** Adds restores and upgrades, and restricts the faults to those that go with them. */
+    Simulation replacingData(boolean on) {
+        replacesData = on;
+        return this;
+    }
+
     Simulation converges(Duration within) {
         converges = Optional.of(within);
         return this;
@@ -144,7 +152,13 @@ final class Simulation {
     }
 
     Result run() {
-        Setup setup = focus.apply(Setup.draw(seed, Mode.draw(seed, mode), nodes, faults));
+        Setup setup = focus.apply(
+                Setup.draw(seed, Mode.draw(seed, mode), nodes, replacesData ? GenerationChanges.FAULTS : faults));
+        if (replacesData) {
+            Set<Fault> all = EnumSet.of(Fault.NODE_CRASH);
+            all.addAll(setup.faults());
+            setup = setup.with(all, setup.meanGap().multipliedBy(2));
+        }
         SimCluster cluster = new SimCluster(setup, maker.orElse(mutant.agents()::apply), mutant, keepTrace);
         Optional<Violation> violation = Optional.empty();
         try {
@@ -188,6 +202,9 @@ final class Simulation {
         Scheduler scheduler = cluster.scheduler();
         mutant.world().accept(cluster);
         cluster.begin();
+        if (replacesData) {
+            cluster.generations().begin();
+        }
         cluster.failsafe().scheduleModeToggles();
         if (cluster.setup().faultsFromStart()) {
             cluster.faults().begin();

@@ -130,7 +130,9 @@ final class SyncGuarantee {
             return;
         }
         Key next = parse(value.get());
-        boolean claim = key.filter(former -> former.leader() != next.leader()).isPresent()
+        // The first key of a generation does not derive from the one before it.
+        boolean claim = !cluster.generations().isResetting()
+                && key.filter(former -> former.leader() != next.leader()).isPresent()
                 && next.leader().postgres().standbySignal;
         if (cluster.failoverRequests().wasForcedLately(next.leader())
                 && next.voters().isEmpty()
@@ -221,6 +223,7 @@ final class SyncGuarantee {
         PgServer pg = node.postgres();
         return pg.wal != null
                 && !pg.sync.newClone
+                && cluster.generations().isCurrent(node)
                 && pg.systemId.equals(cluster.ledger().clusterId());
     }
 

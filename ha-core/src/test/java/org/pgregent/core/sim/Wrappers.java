@@ -49,6 +49,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -64,6 +65,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -79,6 +81,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -94,6 +97,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -109,6 +113,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -124,6 +129,7 @@ final class Wrappers {
                 p.tasks(),
                 scripts,
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -139,6 +145,7 @@ final class Wrappers {
                 p.tasks(),
                 p.scripts(),
                 p.clients(),
+                p.generations(),
                 p.randomSeeds(),
                 p.waker());
     }

@@ -30,7 +30,7 @@ class PlannedStopTest {
             | --- | --- | --- | --- |
             %s
             A restart stops and starts PostgreSQL in one task, and a demotion to a standby cluster consists of the stop alone, so the
-            phases below apply to the other three.
+            phases below apply to the others.
 
             ## The phases of a switchover
 

@@ -33,6 +33,7 @@ import org.pgregent.rest.client.RestRequests;
 import org.pgregent.setup.InitCommand;
 import org.pgregent.setup.InviteCommand;
 import org.pgregent.setup.JoinCommand;
+import org.pgregent.setup.RecoverCommand;
 import org.pgregent.setup.RefreshCommand;
 import org.pgregent.setup.RenewCommand;
 import org.pgregent.setup.RotateCommand;
@@ -113,6 +114,7 @@ import picocli.CommandLine.Spec;
             RefreshCommand.class,
             RenewCommand.class,
             RotateCommand.class,
+            RecoverCommand.class,
             DemoCommand.class,
             RulesCommand.class,
             Main.StageCommand.class,

@@ -1,26 +1,32 @@
 package org.pgregent.pg.backup;
 
-import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.sql.Connections;
 
 /** Fills a new standby's data directory from the latest backup, and replays the archive until the standby can stream the rest. */
-public record BackupClone(PgConfigFiles files, Programs programs, Connections connections, TimelineCheck servers) {
+public record BackupClone(
+        PgConfigFiles files,
+        Programs programs,
+        Connections connections,
+        TimelineCheck servers,
+        Supplier<Optional<Generation>> generation) {
 
     private static final Duration CONFIGURATION_TIMEOUT = Duration.ofSeconds(15);
     private static final int ROUNDS = 5;
@@ -40,34 +46,43 @@ public record BackupClone(PgConfigFiles files, Programs programs, Connections co
                 wait.pause(Duration.ofMillis(200))) {
             wait.require("waiting for the repository's options");
         }
-        Repository.Backup backup = repository.backups().stream()
-                .reduce((older, newer) -> newer)
-                .orElseThrow(() -> new PostgresException("there is no backup yet"));
-        repository.copy("Restoring", progress -> {}, List.of("--set=" + backup.label(), "restore"));
-        try {
-            // The source has moved on during the restore, and does so during each recovery.
-            Lsn reached = backup.end();
-            for (int round = 0; round < ROUNDS; round++) {
-                TimelineCheck.Identity now = servers.identify(source, deadline.atMost(CONFIGURATION_TIMEOUT));
-                Lsn goal = new Lsn(Math.max(0, now.flushed().bytes() - STREAMED_BYTES));
-                if (round > 0 && reached.behind(goal) < STREAMED_BYTES / 2) {
-                    break;
-                }
-                List<String> server = new ArrayList<>(RecoveryServer.BOUND);
-                server.addAll(List.of(
-                        programs.find("postgres").toString(),
-                        "-D",
-                        config.dataDir().toString(),
-                        "--recovery_target_timeline=" + now.timeline().number(),
-                        goal.isAfter(reached) ? "--recovery_target_lsn=" + goal : "--recovery_target=immediate",
-                        "--recovery_target_action=shutdown"));
-                server.addAll(RecoveryServer.options(config, parameters, PORT));
-                Commands.run(server, Commands.C_LOCALE, deadline).orThrow();
-                reached = Lsn.max(reached, goal);
-            }
-        } catch (IOException e) {
-            throw new PostgresException("cannot recover the backup: " + DataDirectory.reason(e), e);
+        Optional<Generation> first = generation.get();
+        BackupCatalog catalog = repository.catalog();
+        Backup backup = catalog.baseFor(Optional.empty());
+        // The WAL with which a generation begins is not archived, so no earlier backup leads to it.
+        if (first.filter(start -> !start.system().value().equals(catalog.system())
+                        || backup.timeline().isBefore(start.start().timeline()))
+                .isPresent()) {
+            throw new PostgresException("there is no backup since the last restore or upgrade");
         }
+        repository.copy(
+                "Restoring",
+                deadline.left(),
+                progress -> {},
+                List.of("--set=" + backup.label(), "--target-timeline=current", "restore"));
+        // The source has moved on during the restore, and does so during each recovery.
+        Lsn reached = backup.end();
+        for (int round = 0; round < ROUNDS; round++) {
+            TimelineCheck.Identity now = servers.identify(source, deadline.atMost(CONFIGURATION_TIMEOUT));
+            Lsn goal = new Lsn(Math.max(0, now.flushed().bytes() - STREAMED_BYTES));
+            if (round > 0 && reached.behind(goal) < STREAMED_BYTES / 2) {
+                break;
+            }
+            List<String> server = new ArrayList<>(RecoveryServer.BOUND);
+            server.addAll(List.of(
+                    programs.find("postgres").toString(),
+                    "-D",
+                    config.dataDir().toString(),
+                    "--recovery_target_timeline=" + now.timeline().number(),
+                    goal.isAfter(reached) ? "--recovery_target_lsn=" + goal : "--recovery_target=immediate",
+                    "--recovery_target_action=shutdown"));
+            server.addAll(new RecoveryServer(
+                            List.of(), programs, config.dataDir(), BackupSettings.directory(config), PORT, parameters)
+                    .options());
+            Commands.run(server, Commands.C_LOCALE, deadline).orThrow();
+            reached = Lsn.max(reached, goal);
+        }
+
         servers.requireSameCluster(source, Optional.empty(), deadline.atMost(CONFIGURATION_TIMEOUT));
     }
 }

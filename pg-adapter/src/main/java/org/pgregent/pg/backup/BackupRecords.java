@@ -3,7 +3,6 @@ package org.pgregent.pg.backup;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +11,7 @@ import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
@@ -31,14 +31,15 @@ public final class BackupRecords {
     /** The LSN below which the leader has archived all WAL, or has given up on it. */
     static final String ARCHIVED = "archived_lsn";
 
-    static final String GAP = "gap_at";
+    private static final String GENERATION = "generation";
+    public static final String GAP = "gap_at";
 
     /** When the latest backup was taken, with whichever tool. */
-    static final String BACKUP = "backup_at";
+    public static final String BACKUP = "backup_at";
 
     static final String DRILL_BEGAN = "drill_began_at";
-    static final String DRILL_PASSED = "drill_passed_at";
-    static final String DRILL_FAILED = "drill_failed_at";
+    public static final String DRILL_PASSED = "drill_passed_at";
+    public static final String DRILL_FAILED = "drill_failed_at";
 
     private final Path file;
     private final Map<String, Long> values = new ConcurrentSkipListMap<>();
@@ -72,9 +73,12 @@ public final class BackupRecords {
         return Optional.ofNullable(values.get(name)).map(Instant::ofEpochSecond);
     }
 
-    /** Also true if the event has never happened. */
-    static boolean isOlder(Optional<Instant> time, Duration age) {
-        return time.filter(then -> then.plus(age).isAfter(Instant.now())).isEmpty();
+    /** A position in the WAL means nothing to another generation. */
+    void enter(Generation generation) {
+        if (get(GENERATION) != generation.id()) {
+            set(ARCHIVED, get(ARCHIVED) == 0 ? 0 : generation.start().position().bytes());
+            set(GENERATION, generation.id());
+        }
     }
 
     boolean hasGap() {
@@ -94,7 +98,7 @@ public final class BackupRecords {
         }
     }
 
-    static Optional<Long> of(MemberView member, String name) {
+    public static Optional<Long> of(MemberView member, String name) {
         return member.fields().get(FIELD) instanceof Map<?, ?> published
                         && published.get(name) instanceof Number number
                         && number.longValue() > 0

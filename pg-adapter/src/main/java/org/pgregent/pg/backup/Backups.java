@@ -18,6 +18,7 @@ import java.util.function.Consumer;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Deadline;
@@ -35,8 +36,6 @@ public final class Backups implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(Backups.class);
 
-    private static final Duration BACKUP_INTERVAL = Duration.ofDays(1);
-    private static final Duration FULL_INTERVAL = Duration.ofDays(7);
     private static final Duration LISTING_INTERVAL = Duration.ofMinutes(5);
     private static final Duration RETRY_INTERVAL = Duration.ofMinutes(30);
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
@@ -63,7 +62,7 @@ public final class Backups implements AutoCloseable {
     });
 
     private volatile Optional<Observation> seen = Optional.empty();
-    private volatile Optional<List<Repository.Backup>> listed = Optional.empty();
+    private volatile Optional<BackupCatalog> listed = Optional.empty();
     private volatile Optional<String> listingError = Optional.empty();
     private volatile String lastWarning = "";
     private List<Object> scheduledFor = List.of();
@@ -88,6 +87,7 @@ public final class Backups implements AutoCloseable {
     public Map<String, Long> update(Observation now) {
         boolean first = seen.isEmpty();
         seen = Optional.of(now);
+        now.cluster().generation().ifPresent(records::enter);
         if (first) {
             repeat(archive::check);
             repeat(this::schedule);
@@ -122,7 +122,7 @@ public final class Backups implements AutoCloseable {
     public BackupStatus status() {
         return new BackupStatus(
                 seen.flatMap(Observation::backup),
-                listed.flatMap(Backups::latest).map(Repository.Backup::stop),
+                listed.flatMap(BackupCatalog::latest).map(Backup::stop),
                 listingError.or(this::backupFailure),
                 backup.isRunning() || listed.isEmpty(),
                 records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
@@ -143,8 +143,8 @@ public final class Backups implements AutoCloseable {
         return backup.failureAfter(records.time(BackupRecords.BACKUP));
     }
 
-    static Optional<Repository.Backup> latest(List<Repository.Backup> backups) {
-        return backups.stream().reduce((older, newer) -> newer);
+    public RestoreJobs restores() {
+        return restores;
     }
 
     private ClusterView cluster() {
@@ -160,38 +160,38 @@ public final class Backups implements AutoCloseable {
         records.learnFrom(now.cluster(), Instant.now());
         records.save();
 
-        if (now.backup().isEmpty()) {
+        if (now.backup().isEmpty() || now.cluster().change().isUnderWay()) {
             return;
         }
         Repository repository = repository(now.backup().get());
         repository.configure(repository.isConfigured() ? repository.options() : fetchOptions(now));
-        // A copy cannot replay the creation of a tablespace, so that needs a new backup.
+
         Instant tablespaces = Instant.ofEpochMilli(
                 files.config().dataDir().resolve("pg_tblspc").toFile().lastModified());
-        List<Object> situation = List.of(tablespaces, now.backup(), now.isPrimary(), records.get(BackupRecords.GAP));
+        List<Object> situation = List.of(
+                tablespaces,
+                now.backup(),
+                now.isPrimary(),
+                records.get(BackupRecords.GAP),
+                now.cluster().generation());
         if (situation.equals(scheduledFor) && !nextListing.hasPassed()) {
             return;
         }
         scheduledFor = situation;
         nextListing = Deadline.in(TIMEOUT);
-        List<Repository.Backup> backups = list(repository);
+        BackupCatalog current = list(repository).currentIn(now.cluster());
+        BackupSchedule due = new BackupSchedule(current, records, Instant.now());
         nextListing = Deadline.in(LISTING_INTERVAL);
         boolean archives = !now.postgres().pendingRestart().containsKey("archive_mode");
         if (now.isPrimary()
                 && archives
                 && (backupFailure().isEmpty() || nextBackup.hasPassed())
-                && (records.hasGap()
-                        || latest(backups)
-                                .filter(last -> last.start().plusSeconds(1).isBefore(tablespaces)
-                                        && tablespaces.isBefore(Instant.now()))
-                                .isPresent()
-                        || BackupRecords.isOlder(latest(backups).map(Repository.Backup::start), BACKUP_INTERVAL))) {
+                && due.isBackupDue(tablespaces)) {
             nextBackup = Deadline.in(RETRY_INTERVAL);
             backup.start("backup", progress -> backUp(repository, false, progress));
         } else if (now.runsDrills()
-                && !backups.isEmpty()
-                && restores.isDrillDue(
-                        repository.settings().drillDays(), latest(backups).orElseThrow())) {
+                && due.isDrillDue(repository.settings().drillDays())
+                && restores.hasRoomForDrill(current.latest().orElseThrow())) {
             restores.startDrill(repository);
         }
     }
@@ -226,17 +226,32 @@ public final class Backups implements AutoCloseable {
                 "no member has sent the repository's options " + failures + ": repeat 'regentctl backup enable'");
     }
 
-    private List<Repository.Backup> list(Repository repository) throws PostgresException, InterruptedException {
+    private BackupCatalog list(Repository repository) throws PostgresException, InterruptedException {
         try {
-            List<Repository.Backup> backups = repository.backupsOf(cluster());
-            latest(backups).ifPresent(last -> records.raise(BackupRecords.BACKUP, last.stop()));
-            listed = Optional.of(backups);
+            BackupCatalog catalog = catalog(repository).restorableIn(cluster());
+            BackupCatalog current = catalog.currentIn(cluster());
+            current.latest().ifPresent(last -> records.raise(BackupRecords.BACKUP, last.stop()));
+            listed = Optional.of(current);
             listingError = Optional.empty();
-            return backups;
+            return catalog;
         } catch (PostgresException e) {
             listingError = Optional.of(String.valueOf(e.getMessage()));
             throw e;
         }
+    }
+
+    /** After an upgrade, pgBackRest archives nothing until the primary has told it of the new database. */
+    private BackupCatalog catalog(Repository repository) throws PostgresException, InterruptedException {
+        BackupCatalog catalog = repository.catalog();
+        if (seen.filter(Observation::isPrimary).isEmpty()
+                || cluster()
+                        .generation()
+                        .filter(now -> !now.system().value().equals(catalog.system()))
+                        .isEmpty()) {
+            return catalog;
+        }
+        repository.upgrade();
+        return repository.catalog();
     }
 
     private String backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
@@ -254,17 +269,13 @@ public final class Backups implements AutoCloseable {
         // pgBackRest refuses to work until the first checkpoint after a promotion has ended.
         sql.checkpoint(Deadline.in(RETRY_INTERVAL));
         boolean full = requestedFull
-                || BackupRecords.isOlder(
-                        latest(list(repository).stream()
-                                        .filter(Repository.Backup::full)
-                                        .toList())
-                                .map(Repository.Backup::start),
-                        FULL_INTERVAL);
+                || new BackupSchedule(list(repository).currentIn(cluster()), records, Instant.now()).isFullDue();
         repository.copy(
                 "Taking a " + (full ? "full" : "differential") + " backup",
+                Repository.UNLIMITED,
                 progress,
                 List.of("--type=" + (full ? "full" : "diff"), "backup"));
-        Repository.Backup taken = latest(list(repository)).orElseThrow();
+        Backup taken = list(repository).latest().orElseThrow();
         return "The backup %s of %s MB took %s s."
                 .formatted(
                         taken.label(),
@@ -300,6 +311,8 @@ public final class Backups implements AutoCloseable {
                         backup.toJson(),
                         "restore",
                         restores.job.toJson(),
+                        "copy",
+                        restores.copy.target().orElse(""),
                         "connection",
                         BackupSettings.quoted(restores.copy.connection()),
                         "id",
@@ -332,6 +345,12 @@ public final class Backups implements AutoCloseable {
                                 && Files.deleteIfExists(repository.settings().file(files.config())));
             case "options" -> Map.of("options", repository.options());
             case "mark" -> Map.of("name", mark(repository));
+            case "timeline" ->
+                Map.of(
+                        "highest",
+                        Math.max(
+                                repository.catalog().lastTimeline(),
+                                restores.copy.server().timeline()));
             case "list" -> describe(repository);
             case "backup" ->
                 backup.start(
@@ -350,7 +369,7 @@ public final class Backups implements AutoCloseable {
         if (seen.filter(Observation::isPrimary).isPresent()) {
             repository.create();
         }
-        boolean hasBackups = !repository.backups().isEmpty();
+        boolean hasBackups = !repository.catalog().backups().isEmpty();
         return sql.runLong(
                 "reading the settings for archiving",
                 Deadline.in(TIMEOUT),
@@ -371,7 +390,7 @@ public final class Backups implements AutoCloseable {
         Map<String, Object> json = new TreeMap<>();
         json.put(
                 "backups",
-                list(repository).stream()
+                list(repository).backups().stream()
                         .map(each -> Map.of(
                                 "label",
                                 each.label(),

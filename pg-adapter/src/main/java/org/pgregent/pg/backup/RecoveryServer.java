@@ -1,17 +1,43 @@
 package org.pgregent.pg.backup;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
-import org.pgregent.pg.config.PgConfig;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.DiskSpace;
+import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.process.ServerLog;
+import org.pgregent.pg.process.ServerProcesses;
+import org.pgregent.pg.replication.SkippedTimelines;
 
-/** The options of a PostgreSQL server that recovers a backup and must affect nothing else. */
-final class RecoveryServer {
+/**
+ * A PostgreSQL server that recovers a backup and must affect nothing else. Its methods block.
+ *
+ * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because root must not follow a backup's links
+ * @param sockets a private directory, so that a login needs no password, which would be that of the restored time
+ */
+record RecoveryServer(
+        List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
+                    "yyyy-MM-dd HH:mm:ss.SSSSSSx", Locale.ROOT)
+            .withZone(ZoneOffset.UTC);
 
     /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
     static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
@@ -38,15 +64,15 @@ final class RecoveryServer {
             "--config-file=/dev/null",
             "--ident_file=/dev/null");
 
-    private RecoveryServer() {}
+    static String target(Instant time) {
+        return TIME.format(time);
+    }
 
-    /** The socket is in a private directory, so it needs no password, which would be that of the restored time. */
-    static List<String> options(PgConfig config, Map<String, String> parameters, int port) throws IOException {
-        Path directory = BackupSettings.directory(config);
-        Path rules = directory.resolve("hba-" + port);
-        AtomicFiles.write(rules, "local all all trust\n", AtomicFiles.PRIVATE_FILE);
+    List<String> options() throws PostgresException, InterruptedException {
+        Path rules = sockets.resolve("hba-" + port);
+        write(rules, "local all all trust\n");
         List<String> options = new ArrayList<>(ISOLATED);
-        options.addAll(List.of("--port=" + port, "--unix_socket_directories=" + directory, "--hba_file=" + rules));
+        options.addAll(List.of("--port=" + port, "--unix_socket_directories=" + sockets, "--hba_file=" + rules));
         Stream.of(
                         "shared_preload_libraries",
                         "dynamic_library_path",
@@ -58,5 +84,152 @@ final class RecoveryServer {
                 .filter(parameters::containsKey)
                 .forEach(name -> options.add("--" + name + "=" + parameters.get(name)));
         return options;
+    }
+
+    /**
+     * Returns the arguments with which pgBackRest restores into this data directory. It would take the last timeline in the
+     * archive for the latest, even one of a later generation, so {@link #recover} leaves that choice to PostgreSQL.
+     */
+    List<String> restoreArguments(BackupCatalog.Backup backup, Path tablespaces, String type, String target) {
+        List<String> arguments = new ArrayList<>(List.of(
+                "--pg1-path=" + data,
+                "--tablespace-map-all=" + tablespaces,
+                "--set=" + backup.label(),
+                "--target-timeline=current",
+                "--archive-mode=off",
+                "restore"));
+        if (!target.isEmpty()) {
+            // A server that pauses at its target would keep the locks of the transactions that were open then.
+            arguments.addAll(List.of("--type=" + type, "--target=" + target, "--target-action=promote"));
+        }
+        return arguments;
+    }
+
+    /** Returns when the server accepts writes. A recovery fails if it ends before its target, or nearly fills the disk. */
+    void start(String... more) throws PostgresException, IOException, InterruptedException {
+        Path log = data.resolveSibling("postmaster.log");
+        if (!isRunning()) {
+            // A failure shows in the loop below, with the server's own reason.
+            run(
+                    "",
+                    TIMEOUT,
+                    programs.find("pg_ctl"),
+                    "start",
+                    "-D",
+                    data,
+                    "-l",
+                    log,
+                    "-o",
+                    BackupSettings.quoted(options()) + " " + String.join(" ", more));
+        }
+        for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
+            Optional<String> lack = DiskSpace.lackOfRoom(data, 0);
+            if (!isRunning() || lack.isPresent()) {
+                throw new PostgresException(lack.orElseGet(
+                        () -> "the recovery has failed; it cannot cross a gap in the archive or a CREATE TABLESPACE:  "
+                                + new ServerLog(log, data).tail().replaceFirst(" \\(more in .*", "")));
+            }
+        }
+    }
+
+    void recover() throws PostgresException, IOException, InterruptedException {
+        start("--recovery_target_timeline=latest");
+    }
+
+    private boolean isRunning() {
+        return ServerProcesses.pidInFile(data).stream().anyMatch(pid -> ProcFs.hasWorkingDirectory(pid, data));
+    }
+
+    private boolean isReady() throws IOException {
+        try {
+            return isRunning()
+                    && Files.readString(data.resolve("postmaster.pid")).contains("\nready");
+        } catch (NoSuchFileException exited) {
+            return false;
+        }
+    }
+
+    void stop(String mode) throws PostgresException, InterruptedException {
+        if (isRunning()) {
+            run("", Repository.UNLIMITED, programs.find("pg_ctl"), "stop", "-t", "3600", "-m", mode, "-D", data)
+                    .orThrow();
+        }
+    }
+
+    /** Returns the timeline of the recovered server, which has a history file even before its first checkpoint. */
+    long timeline() {
+        return new SkippedTimelines(data).newest().map(Timeline::number).orElse(1L);
+    }
+
+    /**
+     * Moves the recovered server to a timeline that nobody else uses, runs the statements, and leaves it shut down. Only that
+     * timeline's files remain in pg_wal, so the others never reach an archive. Returns the statements' output.
+     */
+    List<String> beginGeneration(long timeline, List<String> statements)
+            throws PostgresException, IOException, InterruptedException {
+        start();
+        stop("fast");
+        if (timeline() >= timeline) {
+            throw new PostgresException("the copy has used timeline " + timeline + " already: repeat this command");
+        }
+        // With these settings in a file, any later start completes an interrupted promotion.
+        write(
+                data.resolve("postgresql.auto.conf"),
+                "restore_command = 'false'\nrecovery_target_timeline = 'current'\n");
+        for (long skipped = 2; skipped < timeline; skipped++) {
+            Path history = data.resolve("pg_wal/%08X.history".formatted(skipped));
+            if (Files.notExists(history)) {
+                write(history, "# not used\n");
+            }
+        }
+        write(data.resolve("recovery.signal"), "");
+        start();
+        stop("fast");
+        write(data.resolve("postgresql.auto.conf"), "");
+        List<Object> single = new ArrayList<>(List.of(programs.find("postgres"), "--single", "-D", data));
+        single.addAll(options());
+        single.addAll(List.of(
+                "--exit_on_error=on",
+                "--log_statement=none",
+                "--log_min_duration_statement=-1",
+                "--log_min_error_statement=panic",
+                "--log_error_verbosity=terse",
+                "--search_path=pg_catalog",
+                "--password_encryption=scram-sha-256",
+                "--default_transaction_read_only=off",
+                "--pg_stat_statements.track=none",
+                "postgres"));
+        List<String> output = run(String.join("\n", statements) + "\n", TIMEOUT, single.toArray())
+                .orThrow()
+                .lines();
+        run(
+                        "",
+                        TIMEOUT,
+                        "find",
+                        data.resolve("pg_wal"),
+                        "-type",
+                        "f",
+                        "!",
+                        "-name",
+                        "%08X*".formatted(timeline),
+                        "-delete")
+                .orThrow();
+        write(data.resolve("pg_wal/archive_status/%08X.history.ready".formatted(timeline)), "");
+        return output;
+    }
+
+    void write(Path file, String text) throws PostgresException, InterruptedException {
+        run(text, TIMEOUT, "sh", "-c", "umask 077 && cat >\"$0\"", file).orThrow();
+    }
+
+    Commands.Result run(String input, Duration timeout, Object... command)
+            throws PostgresException, InterruptedException {
+        return Commands.run(
+                Stream.concat(asOwner.stream(), Stream.of(command).map(String::valueOf))
+                        .toList(),
+                Commands.C_LOCALE,
+                input,
+                Deadline.in(timeout),
+                line -> {});
     }
 }

@@ -1,22 +1,13 @@
 package org.pgregent.pg.backup;
 
-import com.fasterxml.jackson.databind.JsonNode;
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
@@ -52,14 +43,6 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
             pg1-database=%s
             """;
 
-    /** @param bytes the size of the database */
-    record Backup(String label, boolean full, Instant start, Instant stop, Timeline timeline, Lsn end, long bytes) {
-        /** The repository has the times in whole seconds. */
-        Instant restorableFrom() {
-            return stop.plusSeconds(1);
-        }
-    }
-
     boolean isConfigured() {
         return Files.exists(settings.file(config));
     }
@@ -71,17 +54,22 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                 .toList();
     }
 
-    void configure(List<?> options) throws IOException, PostgresException {
+    /** Returns the beginning of a configuration file. */
+    static String globalSection(List<?> options) throws PostgresException {
         List<String> lines = options.stream().map(String::valueOf).toList();
         if (lines.isEmpty() || !lines.stream().allMatch(OPTION.asMatchPredicate())) {
             throw new PostgresException(
                     "an option of the repository is empty, unknown, or contains a control character");
         }
+        return "[global]\n" + String.join("\n", lines) + "\n";
+    }
+
+    void configure(List<?> options) throws IOException, PostgresException {
         Path directory = BackupSettings.directory(config);
         AtomicFiles.createPrivateDirectory(directory);
         AtomicFiles.write(
                 settings.file(config),
-                "[global]\n" + String.join("\n", lines) + "\n"
+                globalSection(options)
                         + NODE.formatted(
                                 settings.keepDays(),
                                 directory,
@@ -102,63 +90,26 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
         run(SHORT.multipliedBy(2), line -> {}, List.of("--archive-timeout=30", "check"));
     }
 
-    /** Leaves out the backups whose timeline a failover has left before they ended. */
-    List<Backup> backupsOf(ClusterView cluster) throws PostgresException, InterruptedException {
-        return backups().stream()
-                .filter(backup -> cluster.historyOf(backup.timeline()).stream()
-                        .noneMatch(line -> line.switchPoint().isBefore(backup.end())))
-                .toList();
+    /** Makes the repository accept the WAL of another major version. The backups of the former one stay. */
+    void upgrade() throws PostgresException, InterruptedException {
+        run(SHORT, line -> {}, List.of("--io-timeout=5", "stanza-upgrade"));
     }
 
-    /** Returns the backups of the current database, oldest first. */
-    List<Backup> backups() throws PostgresException, InterruptedException {
-        String output = String.join(
-                "\n",
-                run(SHORT, line -> {}, List.of("--io-timeout=5", "--output=json", "--log-level-console=error", "info"))
-                        .lines());
-        try {
-            JsonNode stanza = new ObjectMapper().readTree(output).path(0);
-            // The command exits with 0 whatever it finds. The code 2 means that there is no backup yet.
-            JsonNode status = stanza.path("repo").path(0).path("status");
-            if (!Set.of(0, 2).contains(status.path("code").asInt(-1))) {
-                throw new PostgresException("the repository cannot be read: "
-                        + status.path("message")
-                                .asText("no status")
-                                .lines()
-                                .limit(2)
-                                .collect(Collectors.joining(" ")));
-            }
-            List<Backup> backups = new ArrayList<>();
-            JsonNode database =
-                    stanza.path("db").path(stanza.path("db").size() - 1).path("id");
-            for (JsonNode backup : stanza.path("backup")) {
-                if (backup.at("/database/id").equals(database)) {
-                    backups.add(new Backup(
-                            backup.path("label").asText(),
-                            backup.path("type").asText().equals("full"),
-                            Instant.ofEpochSecond(backup.at("/timestamp/start").asLong()),
-                            Instant.ofEpochSecond(backup.at("/timestamp/stop").asLong()),
-                            new Timeline(
-                                    Long.parseLong(backup.at("/archive/stop").asText("00000001"), 0, 8, 16)),
-                            Lsn.parse(backup.at("/lsn/stop").asText("0/0")),
-                            backup.at("/info/size").asLong()));
-                }
-            }
-            return backups;
-        } catch (IOException e) {
-            throw new PostgresException("'pgbackrest info' did not print JSON", e);
-        }
+    BackupCatalog catalog() throws PostgresException, InterruptedException {
+        return BackupCatalog.parse(
+                        run(SHORT, line -> {}, BackupCatalog.ARGUMENTS).lines())
+                .stream()
+                .findFirst()
+                .orElseThrow(() -> new PostgresException("the repository cannot be read: no status"));
     }
 
     /** Runs a backup or a restore, and reports how much of it is done. */
-    void copy(String activity, Consumer<String> progress, List<String> arguments)
+    void copy(String activity, Duration timeout, Consumer<String> progress, List<String> arguments)
             throws PostgresException, InterruptedException {
         progress.accept(activity);
         run(
-                UNLIMITED,
-                line -> PERCENT.matcher(line)
-                        .results()
-                        .forEach(done -> progress.accept(activity + ": " + done.group(1) + " %")),
+                timeout,
+                percentages(activity, progress),
                 Stream.concat(Stream.of("--log-level-console=detail"), arguments.stream())
                         .toList());
     }
@@ -169,21 +120,28 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
             List<String> command = Stream.of(RecoveryServer.BOUND, settings.program(config), arguments)
                     .flatMap(List::stream)
                     .toList();
-            Commands.Result result =
-                    Commands.run(command, connections.localEnvironment(), Deadline.in(timeout), onLine);
-            if (result.isSuccess()) {
-                return result;
-            }
-            // The lines that follow an error can quote requests and responses, with the name of the key.
-            throw new PostgresException(result.lines().stream()
-                    .filter(line -> line.contains("ERROR: "))
-                    .findFirst()
-                    .map(line ->
-                            "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", ""))
-                    .orElse("cannot run pgbackrest (exit code " + result.exitCode()
-                            + "); install the package pgbackrest"));
+            return checked(Commands.run(command, connections.localEnvironment(), Deadline.in(timeout), onLine));
         } catch (IOException e) {
             throw new PostgresException("cannot find PostgreSQL's socket: " + DataDirectory.reason(e), e);
         }
+    }
+
+    static Consumer<String> percentages(String activity, Consumer<String> progress) {
+        return line -> PERCENT.matcher(line)
+                .results()
+                .forEach(done -> progress.accept(activity + ": " + done.group(1) + " %"));
+    }
+
+    static Commands.Result checked(Commands.Result result) throws PostgresException {
+        if (result.isSuccess()) {
+            return result;
+        }
+        // The lines that follow an error can quote requests and responses, with the name of the key.
+        throw new PostgresException(result.lines().stream()
+                .filter(line -> line.contains("ERROR: "))
+                .findFirst()
+                .map(line ->
+                        "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", ""))
+                .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest"));
     }
 }

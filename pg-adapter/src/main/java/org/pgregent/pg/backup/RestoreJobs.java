@@ -2,32 +2,32 @@ package org.pgregent.pg.backup;
 
 import java.io.IOException;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Runs this node's drills and the operator's copy, one at a time. The methods that start a job return its state. Thread-safe. */
-final class RestoreJobs {
+public final class RestoreJobs {
 
     private static final Logger LOG = LoggerFactory.getLogger(RestoreJobs.class);
 
     private static final String DRILL = "restore drill";
-    private static final DateTimeFormatter TARGET = DateTimeFormatter.ofPattern(
-                    "yyyy-MM-dd HH:mm:ss.SSSSSSx", Locale.ROOT)
-            .withZone(ZoneOffset.UTC);
 
     final Job job = new Job();
     final RestoredCopy copy;
@@ -65,13 +65,8 @@ final class RestoreJobs {
         }
     }
 
-    /** A failed drill is repeated after a day. */
-    boolean isDrillDue(int days, Repository.Backup latest) throws IOException {
-        return days > 0
-                && !job.isRunning()
-                && BackupRecords.isOlder(records.time(BackupRecords.DRILL_PASSED), Duration.ofDays(days))
-                && BackupRecords.isOlder(records.time(BackupRecords.DRILL_FAILED), Duration.ofDays(1))
-                && drillCopy.lackOfRoom(latest.bytes()).isEmpty();
+    boolean hasRoomForDrill(Backup latest) throws IOException {
+        return !job.isRunning() && drillCopy.lackOfRoom(latest.bytes()).isEmpty();
     }
 
     Map<String, Object> startDrill(Repository repository) throws PostgresException {
@@ -80,11 +75,13 @@ final class RestoreJobs {
 
     Map<String, Object> startRestore(Repository repository, String time)
             throws PostgresException, InterruptedException {
+        requireUnusedCopy();
         job.stop(DRILL::equals);
         return job.start("restore to " + time, progress -> restoreTo(repository, Instant.parse(time), progress));
     }
 
     Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
+        requireUnusedCopy();
         job.stop(any -> true);
         return job.start("removal of the copy", progress -> discard(true));
     }
@@ -94,7 +91,10 @@ final class RestoreJobs {
             throws PostgresException, IOException, InterruptedException {
         Instant began = Instant.now();
         try {
-            Repository.Backup last = Backups.latest(repository.backupsOf(cluster.get()))
+            Backup last = repository
+                    .catalog()
+                    .currentIn(cluster.get())
+                    .latest()
                     .orElseThrow(() -> new PostgresException("there is no backup yet: run 'regentctl backup now'"));
             drillCopy.restore(repository, last, "name", markOnPrimary(progress), progress);
             long seconds = Duration.between(began, Instant.now()).toSeconds();
@@ -122,20 +122,12 @@ final class RestoreJobs {
 
     private String restoreTo(Repository repository, Instant time, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        String target = TARGET.format(time);
+        String target = RecoveryServer.target(time);
         if (copy.target().filter(other -> !other.equals(target)).isPresent()) {
             throw new PostgresException("this node has a copy as of "
                     + copy.target().get() + ": remove it with 'regentctl restore --discard' first");
         } else if (copy.target().isEmpty()) {
-            List<Repository.Backup> backups = repository.backupsOf(cluster.get());
-            Repository.Backup base = Backups.latest(backups.stream()
-                            .filter(each -> !time.isBefore(each.restorableFrom()) && time.isBefore(Instant.now()))
-                            .toList())
-                    .orElseThrow(() -> new PostgresException(
-                            backups.isEmpty()
-                                    ? "there is no backup yet"
-                                    : time + " is outside the restorable range, from "
-                                            + backups.get(0).restorableFrom() + " to now"));
+            Backup base = repository.catalog().restorableIn(cluster.get()).baseFor(Optional.of(time));
             try {
                 markOnPrimary(progress);
             } catch (PostgresException e) {
@@ -143,7 +135,7 @@ final class RestoreJobs {
             }
             copy.restore(repository, base, "time", target, progress);
         }
-        copy.start();
+        copy.server().start();
         return "A copy as of " + target + " is running on " + files.config().name() + ". The cluster is unchanged.";
     }
 
@@ -153,5 +145,42 @@ final class RestoreJobs {
             copy.discard();
         }
         return files.config().name() + " has no " + (operatorsCopy ? "restored" : "unfinished") + " copy now.";
+    }
+
+    /** The files of a new generation are hard links to those of the copy, so it must not run meanwhile. */
+    private void requireUnusedCopy() throws PostgresException {
+        GenerationKey change = cluster.get().change();
+        boolean linked = cluster.get()
+                .member(files.config().name())
+                .flatMap(MemberView::generation)
+                .flatMap(GenerationView::work)
+                .isPresent();
+        if (change.kind() == GenerationKey.Kind.RESTORE && (change.isUnderWay() || linked)) {
+            throw new PostgresException(
+                    "the cluster is being replaced: follow that with 'regentctl restore --replace-cluster', or add --cancel");
+        }
+    }
+
+    /** Stops the operator's copy on this timeline, after running the statements in it, and returns its data directory. Blocks. */
+    public Path beginGeneration(long timeline, List<String> statements)
+            throws PostgresException, IOException, InterruptedException {
+        job.stop(any -> true);
+        if (copy.target().isEmpty()) {
+            throw new PostgresException("there is no restored copy: run 'regentctl restore --to TIME'");
+        }
+        copy.server().beginGeneration(timeline, statements);
+        return copy.data();
+    }
+
+    /** Keeps the copy from ever running again, if it has become this data directory. Its files are then removed in the background. */
+    public void retireCopy(Path successor) throws IOException {
+        Path own = copy.data().resolve("global/pg_control");
+        Path other = successor.resolve("global/pg_control");
+        if (Files.exists(own)
+                && Files.exists(other)
+                && Files.mismatch(own, other) < 0
+                && Files.deleteIfExists(copy.directory().resolve("target"))) {
+            AtomicFiles.sync(copy.directory());
+        }
     }
 }

@@ -2,7 +2,6 @@ package org.pgregent.pg.backup;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
@@ -13,6 +12,7 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.AtomicFiles;
@@ -20,25 +20,22 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
-import org.pgregent.pg.process.ProcFs;
 import org.pgregent.pg.process.Programs;
-import org.pgregent.pg.process.ServerLog;
-import org.pgregent.pg.process.ServerProcesses;
 import org.pgregent.pg.sql.Connections;
 
 /** A backup that is restored and runs in the state directory, beside the cluster. Its methods block. */
 record RestoredCopy(PgConfigFiles files, Programs programs, String name, int port) {
 
-    private static final Duration TIMEOUT = Duration.ofMinutes(2);
-
-    /** What a copy leaves free for the cluster, unless that is more than a tenth of the disk. */
-    private static final long RESERVE_MAX = 10L << 30;
-
     Path directory() {
         return BackupSettings.directory(files.config()).resolve(name);
     }
 
-    private Path data() {
+    RecoveryServer server() {
+        return new RecoveryServer(
+                List.of(), programs, data(), BackupSettings.directory(files.config()), port, files.values());
+    }
+
+    Path data() {
         return directory().resolve("data");
     }
 
@@ -60,37 +57,25 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
     }
 
     Optional<String> lackOfRoom(long bytes) throws IOException {
-        DiskSpace space = DiskSpace.of(directory());
-        long needed = bytes + Math.min(RESERVE_MAX, (space.used() + space.usable()) / 10);
-        return Optional.of("the copy and a reserve for the cluster need %s MB in %s, but %s MB are free"
-                        .formatted(needed >> 20, directory().getParent(), space.usable() >> 20))
-                .filter(any -> needed > space.usable());
+        return DiskSpace.lackOfRoom(directory(), bytes);
     }
 
     /** Returns when the copy accepts writes. A recovery that ends before the target fails, and the copy is then removed. */
-    void restore(Repository repository, Repository.Backup backup, String type, String target, Consumer<String> progress)
+    void restore(Repository repository, Backup backup, String type, String target, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         discard();
         requireRoom(backup.bytes());
         try {
             AtomicFiles.createPrivateDirectory(directory());
-            // A server that pauses at its target would keep the locks of the transactions that were open then.
             repository.copy(
                     "Restoring the backup " + backup.label(),
+                    Repository.UNLIMITED,
                     progress,
-                    List.of(
-                            "--pg1-path=" + data(),
-                            "--tablespace-map-all=" + directory().resolve("tablespaces"),
-                            "--set=" + backup.label(),
-                            "--type=" + type,
-                            "--target=" + target,
-                            "--target-action=promote",
-                            "--archive-mode=off",
-                            "restore"));
+                    server().restoreArguments(backup, directory().resolve("tablespaces"), type, target));
             // Replaying CREATE TABLESPACE would link the copy to the live server's files. It must fail instead.
             Files.setPosixFilePermissions(data().resolve("pg_tblspc"), PosixFilePermissions.fromString("r-x------"));
             progress.accept("Replaying WAL");
-            start();
+            server().recover();
             AtomicFiles.write(directory().resolve("target"), target, AtomicFiles.PRIVATE_FILE);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();
@@ -102,45 +87,6 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         Optional<String> lack = lackOfRoom(bytes);
         if (lack.isPresent()) {
             throw new PostgresException(lack.get() + ": free some space, or choose another node with --member");
-        }
-    }
-
-    void start() throws PostgresException, IOException, InterruptedException {
-        Path log = directory().resolve("postmaster.log");
-        if (!isRunning()) {
-            // A failure shows in the loop below, with the server's own reason.
-            run(
-                    "pg_ctl",
-                    TIMEOUT,
-                    List.of(
-                            "start",
-                            "-D",
-                            data().toString(),
-                            "-l",
-                            log.toString(),
-                            "-o",
-                            BackupSettings.quoted(RecoveryServer.options(files.config(), files.values(), port))));
-        }
-        for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
-            if (!isRunning()) {
-                throw new PostgresException(
-                        "the recovery has failed; it cannot cross a gap in the archive or a CREATE TABLESPACE:  "
-                                + new ServerLog(log, data()).tail().replaceFirst(" \\(more in .*", ""));
-            }
-            requireRoom(0);
-        }
-    }
-
-    private boolean isRunning() {
-        return ServerProcesses.pidInFile(data()).stream().anyMatch(pid -> ProcFs.hasWorkingDirectory(pid, data()));
-    }
-
-    private boolean isReady() throws IOException {
-        try {
-            return isRunning()
-                    && Files.readString(data().resolve("postmaster.pid")).contains("\nready");
-        } catch (NoSuchFileException exited) {
-            return false;
         }
     }
 
@@ -156,10 +102,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
     }
 
     void discard() throws PostgresException, InterruptedException {
-        if (isRunning()) {
-            run("pg_ctl", TIMEOUT, List.of("stop", "-m", "immediate", "-D", data().toString()))
-                    .orThrow();
-        }
+        server().stop("immediate");
         if (Files.exists(directory())) {
             data().resolve("pg_tblspc").toFile().setWritable(true);
             // The target goes first, so that a half-deleted copy does not count as complete. Links are not followed.

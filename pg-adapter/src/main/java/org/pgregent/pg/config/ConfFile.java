@@ -105,7 +105,7 @@ public final class ConfFile {
         return last.values();
     }
 
-    static Map<String, String> values(String text) {
+    public static Map<String, String> values(String text) {
         Map<String, String> values = new TreeMap<>();
         if (text.startsWith(HEADER)) {
             text.lines().forEach(line -> {

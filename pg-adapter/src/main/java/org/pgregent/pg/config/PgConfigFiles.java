@@ -439,4 +439,12 @@ public final class PgConfigFiles {
     public Map<String, String> values() {
         return conf.values();
     }
+
+    /** Makes the next start as primary take synchronous_standby_names from the /sync key, which a new generation has rewritten. */
+    public void forgetStandbyNames() throws IOException {
+        if (value(STANDBY_NAMES).isPresent()) {
+            AtomicFiles.write(
+                    conf.path(), conf.text().replaceAll("(?m)^" + STANDBY_NAMES + " = .*\n", ""), backups.mode());
+        }
+    }
 }

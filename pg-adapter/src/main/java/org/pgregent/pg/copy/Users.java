@@ -106,7 +106,6 @@ public final class Users {
 
     private List<String> statements(PostgresSettings settings) throws PostgresException {
         PgConfig.Authentication users = passwords.users();
-        String superuser = users.superuser().username();
         List<String> statements = new ArrayList<>();
         // initdb may have chosen MD5, and a scram-sha-256 rule in pg_hba.conf rejects a user with an MD5 hash.
         String encryption = config.parameters()
@@ -115,6 +114,20 @@ public final class Users {
             statements.add("SET password_encryption = 'scram-sha-256'");
             statements.add(user(users.superuser(), "LOGIN"));
         }
+        statements.addAll(otherUsers(users));
+        return statements;
+    }
+
+    /** Returns the statements, one line each, that give restored data the present users and passwords. */
+    public static List<String> afterRestore(PgConfig.Authentication users) throws PostgresException {
+        List<String> statements = new ArrayList<>(List.of(user(users.superuser(), "LOGIN SUPERUSER")));
+        statements.addAll(otherUsers(users));
+        return statements;
+    }
+
+    private static List<String> otherUsers(PgConfig.Authentication users) throws PostgresException {
+        String superuser = users.superuser().username();
+        List<String> statements = new ArrayList<>();
         if (!users.replication().username().equals(superuser)) {
             statements.add(user(users.replication(), "LOGIN REPLICATION"));
         }

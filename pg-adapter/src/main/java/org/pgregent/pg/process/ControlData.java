@@ -43,7 +43,7 @@ public final class ControlData {
             lines = Map.copyOf(lines);
         }
 
-        static Listing parse(List<String> output) {
+        public static Listing parse(List<String> output) {
             Map<String, String> lines = new HashMap<>();
             for (String line : output) {
                 int colon = line.indexOf(':');

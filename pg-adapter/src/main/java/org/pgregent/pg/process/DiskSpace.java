@@ -2,8 +2,10 @@ package org.pgregent.pg.process;
 
 import java.io.File;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
 
 /**
  * The space on a file system, in bytes. Use this instead of {@link Files#getFileStore}, which fails if /proc/mounts does
@@ -13,6 +15,17 @@ import java.nio.file.Path;
  * @param usable the free space, without the blocks that are reserved for root
  */
 public record DiskSpace(long device, long used, long usable) {
+    /** What a copy leaves free for the cluster, unless that is more than a tenth of the disk. */
+    private static final long RESERVE_MAX = 10L << 30;
+
+    /** Returns why a copy of this size does not fit into the directory. */
+    public static Optional<String> lackOfRoom(Path directory, long bytes) throws IOException {
+        DiskSpace space = of(directory);
+        long needed = bytes + Math.min(RESERVE_MAX, (space.used() + space.usable()) / 10);
+        return Optional.of("the copy and a reserve for the cluster need %s MB in %s, but %s MB are free"
+                        .formatted(needed >> 20, directory.getParent(), space.usable() >> 20))
+                .filter(any -> needed > space.usable());
+    }
 
     /** Measures the file system that contains the directory, or will contain it once it has been created. */
     public static DiskSpace of(Path directory) throws IOException {
@@ -23,5 +36,17 @@ public record DiskSpace(long device, long used, long usable) {
         long device = (Long) Files.getAttribute(existing, "unix:dev");
         File file = existing.toFile();
         return new DiskSpace(device, file.getTotalSpace() - file.getFreeSpace(), file.getUsableSpace());
+    }
+
+    public static boolean isMountPoint(Path directory) {
+        try {
+            // Read the mount table, because comparing device numbers would miss a bind mount.
+            String name = directory.toRealPath().toString().replace(" ", "\\040");
+            return new String(Files.readAllBytes(Path.of("/proc/self/mounts")), StandardCharsets.UTF_8)
+                    .lines()
+                    .anyMatch(line -> line.split(" ", 3)[1].equals(name));
+        } catch (IOException unreadable) {
+            return false;
+        }
     }
 }

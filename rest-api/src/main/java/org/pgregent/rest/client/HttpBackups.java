@@ -16,16 +16,25 @@ import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.LoggerFactory;
 
-/** Carries the requests of {@link Backups} over {@code POST /regent/backup}. A failure is the field {@code error} of the response. */
-public record HttpBackups(HttpPeers peers, Supplier<Optional<String>> credentials) implements Backups.Members {
+/** Carries the requests of {@link Backups} or of a change of generation over their {@code path}. A failure is the field {@code error} of the response. */
+public record HttpBackups(String path, HttpPeers peers, Supplier<Optional<String>> credentials)
+        implements Backups.Members {
 
     public static Map<String, Object> answer(Backups backups, Map<String, ?> request) {
         if (Set.of("options", "prepare", "forget").contains(String.valueOf(request.get("action")))) {
             LoggerFactory.getLogger(HttpBackups.class)
                     .info("A REST request reads or changes the keys of a backup repository: {}", request.get("action"));
         }
+        return answer(() -> backups.handle(new HashMap<>(request)));
+    }
+
+    public interface Handler {
+        Map<String, Object> run() throws PostgresException, IOException, InterruptedException;
+    }
+
+    public static Map<String, Object> answer(Handler handler) {
         try {
-            return backups.handle(new HashMap<>(request));
+            return handler.run();
         } catch (PostgresException e) {
             return Map.of("error", String.valueOf(e.getMessage()));
         } catch (IOException e) {
@@ -43,8 +52,7 @@ public record HttpBackups(HttpPeers peers, Supplier<Optional<String>> credential
                 .flatMap(RestRequests::baseOf)
                 .orElseThrow(() -> new PostgresException(member.name() + " has no REST API"));
         try {
-            HttpResponse<String> response = peers.post(
-                            url + "/regent/backup", Json.spaced(request), credentials.get(), timeout)
+            HttpResponse<String> response = peers.post(url + path, Json.spaced(request), credentials.get(), timeout)
                     .get();
             Map<String, Object> answer =
                     Json.object(response.body()).orElse(Map.of("error", "status " + response.statusCode()));

@@ -31,6 +31,7 @@ import org.pgregent.core.port.Peers;
 import org.pgregent.dcs.spi.net.HttpClients;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.rest.GenerationApi;
 import org.pgregent.rest.status.SyncStatus;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -40,6 +41,10 @@ public final class HttpPeers implements Peers {
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpPeers.class);
     private static final int BODY_MAX = 1 << 17;
+
+    /** The limit for a piece of the data of a restore or an upgrade. */
+    private static final int PIECE_MAX = 1 << 20;
+
     private static final int LOGGED_MAX = 2000;
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
 
@@ -201,8 +206,10 @@ public final class HttpPeers implements Peers {
     /** Sends the request with a timeout that, unlike HttpClient's own, also covers reading the response body. */
     private static CompletableFuture<HttpResponse<String>> send(
             HttpClient client, HttpRequest request, Duration timeout) {
-        CompletableFuture<HttpResponse<String>> sent =
-                client.sendAsync(request, head -> new BoundedBodySubscriber(BODY_MAX));
+        CompletableFuture<HttpResponse<String>> sent = client.sendAsync(
+                request,
+                head -> new BoundedBodySubscriber(
+                        request.uri().getPath().endsWith(GenerationApi.PATH) ? PIECE_MAX : BODY_MAX));
         return sent.copy()
                 .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
                 .whenComplete((response, failure) -> sent.cancel(true));

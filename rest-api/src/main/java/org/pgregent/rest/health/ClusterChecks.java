@@ -16,6 +16,7 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.StandbyCluster;
@@ -46,6 +47,7 @@ final class ClusterChecks {
         boolean down = survey.serving().isEmpty();
         List<Finding> findings = new ArrayList<>(keptCommits());
         if (!down) {
+            findings.addAll(new GenerationChecks(survey).findings());
             findings.addAll(survey.hasDcs() ? members() : List.of(dcs(survey, false)));
         }
         Set<String> explained = findings.stream()
@@ -60,7 +62,10 @@ final class ClusterChecks {
                                 NodeName.describing(finding.about()).slotName()))
                 .filter(finding -> !down || !EFFECTS_OF_AN_OUTAGE.contains(finding.check()))
                 .forEach(findings::add);
-        if (!down && findings.stream().allMatch(finding -> finding.check().compareTo(Check.FAILOVER) > 0)) {
+        if (!down
+                && findings.stream()
+                        .allMatch(finding -> finding.severity() == Finding.Severity.NOTICE
+                                || finding.check().compareTo(Check.FAILOVER) > 0)) {
             withoutSynchronousStandby().or(Forecast.of(survey)::finding).ifPresent(findings::add);
         }
         if (survey.serving().size() > 1) {
@@ -71,7 +76,7 @@ final class ClusterChecks {
                             Finding.list(survey.serving(), "and") + " each accept writes",
                             "Stop the agent and PostgreSQL on the one that 'regentctl list' does not show as the leader, and copy its data directory: its agent would discard its commits"));
         }
-        findings.addAll(NodeChecks.witnesses(survey.dcs(), cluster, now));
+        findings.addAll(CertificateChecks.witnesses(survey.dcs(), cluster, now));
         findings.addAll(clocks());
         Stream.of(
                         pendingRestart(),
@@ -181,6 +186,9 @@ final class ClusterChecks {
 
     private Optional<Finding> replication(MemberView member) {
         NodeName name = member.name();
+        if (cluster.change().names(GenerationKey.Field.HELD, name)) {
+            return Optional.empty();
+        }
         State state = survey.state(name);
         boolean hasUpstream = !cluster.isLeader(name)
                 || survey.cycle()

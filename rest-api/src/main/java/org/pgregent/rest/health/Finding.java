@@ -49,6 +49,7 @@ public record Finding(Check check, Severity severity, String problem, String rem
         PAUSE,
         AGENT,
         KEPT_COMMITS,
+        GENERATION,
         REPLICATION,
         LAG,
         SYNCHRONOUS_STANDBY,

@@ -6,11 +6,9 @@ import static org.pgregent.rest.health.Finding.warning;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.EnumSet;
 import java.util.HashSet;
 import java.util.List;
@@ -20,21 +18,17 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Supplier;
-import java.util.stream.Stream;
-import org.pgregent.config.Renewal;
 import org.pgregent.core.agent.StatusBoard.Cycle;
-import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.dcs.spi.Dcs;
-import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
+import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.DiskSpace;
@@ -46,8 +40,6 @@ public final class NodeChecks {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final Duration ARCHIVE_DELAY_MAX = Duration.ofMinutes(5);
-    private static final int CERTIFICATE_WARNING_DAYS = 30;
-    private static final int CERTIFICATE_CRITICAL_DAYS = 7;
     private static final int DISK_WARNING_PERCENT = 10;
     private static final int DISK_CRITICAL_PERCENT = 3;
     private static final long XID_AGE_WARNING = 1_500_000_000;
@@ -58,8 +50,6 @@ public final class NodeChecks {
     private static final long UNUSED_SLOT_BYTES = 128L << 20;
 
     private static final long SLOT_BYTES = 1L << 30;
-    private static final Set<String> CERTIFICATE_KEYS =
-            Set.of("certfile", "cafile", "cert", "cacert", "sslcert", "sslrootcert");
 
     private final NodeName name;
     private final Path dataDir;
@@ -68,6 +58,7 @@ public final class NodeChecks {
     private final PgClients clients;
     private final IncludedPooler pooler;
     private final Backups backups;
+    private final PgGenerations generations;
 
     /** @param configuration returns the current local configuration, which names certificate files */
     public NodeChecks(
@@ -77,7 +68,9 @@ public final class NodeChecks {
             Diagnostics diagnostics,
             PgClients clients,
             IncludedPooler pooler,
-            Backups backups) {
+            Backups backups,
+            PgGenerations generations) {
+        this.generations = generations;
         this.backups = backups;
         this.name = name;
         this.dataDir = dataDir;
@@ -96,6 +89,7 @@ public final class NodeChecks {
                 List.copyOf(lagging.keySet()),
                 new TreeMap<>());
         List<Finding> findings = report.findings();
+        formerData(report);
         disk(report);
         poolers(report);
         diagnostics
@@ -109,13 +103,14 @@ public final class NodeChecks {
                         "%s has not received %s of WAL from %s".formatted(standby, size(bytes), name),
                         "Check its disk and the network")
                 .about(standby)));
-        Set<Path> certificates =
-                new TreeSet<>(certificateFiles(configuration.get()).toList());
+        Set<Path> certificates = new TreeSet<>(
+                CertificateChecks.certificateFiles(configuration.get()).toList());
         Optional<Cycle> running =
                 cycle.filter(last -> last.node().postgres().process() == PostgresView.Process.RUNNING);
         Optional<Diagnostics.Server> server = running.isPresent() ? server(running.get(), report) : Optional.empty();
         server.flatMap(Diagnostics.Server::certificate).map(dataDir::resolve).ifPresent(certificates::add);
-        certificates.forEach(file -> certificate(name, file, now).ifPresent(findings::add));
+        certificates.forEach(
+                file -> CertificateChecks.certificate(name, file, now).ifPresent(findings::add));
         Optional<Finding> obstacle = running.flatMap(this::obstacle);
         obstacle.ifPresent(findings::add);
         if (running.isEmpty() || obstacle.isPresent()) {
@@ -228,31 +223,6 @@ public final class NodeChecks {
                                 "Let them use PostgreSQL's own port"));
             }
         });
-    }
-
-    /** A witness has no REST API, so the others check the certificate that its DCS server presents. */
-    static List<Finding> witnesses(List<Dcs.Server> servers, ClusterView cluster, Instant now) {
-        return servers.stream()
-                .filter(server -> !server.embedded())
-                .flatMap(server -> server.certificate().stream())
-                .filter(certificate -> Renewal.hasFailed(certificate, now))
-                .flatMap(certificate -> Stream.of(
-                                certificate.getSubjectX500Principal().getName().replaceFirst("^CN=", ""))
-                        .filter(node -> cluster.members().stream()
-                                .noneMatch(member -> member.name().value().equals(node)))
-                        .map(node -> notRenewed("of " + node, certificate, now, "on a database node, and then there")))
-                .toList();
-    }
-
-    private static Finding notRenewed(String which, X509Certificate certificate, Instant now, String where) {
-        Instant expiry = certificate.getNotAfter().toInstant();
-        return new Finding(
-                Check.CERTIFICATE,
-                Duration.between(now, expiry).toDays() < CERTIFICATE_CRITICAL_DAYS,
-                "The certificate %s was not renewed automatically, and %s at %s"
-                        .formatted(which, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                "Run 'regent renew' %s. 'systemctl status pgregent-renew.timer pgregent-renew' shows the cause"
-                        .formatted(where));
     }
 
     private void disk(NodeReport report) {
@@ -387,45 +357,16 @@ public final class NodeChecks {
                         "Check its disk, and look for long queries that conflict with recovery"));
     }
 
-    /** Returns the certificate files of all sections. Some DCS sections also accept other values under these keys. */
-    private static Stream<Path> certificateFiles(Map<?, ?> section) {
-        return section.entrySet().stream()
-                .flatMap(entry -> entry.getValue() instanceof Map<?, ?> nested
-                        ? certificateFiles(nested)
-                        : entry.getValue() instanceof String file
-                                        && CERTIFICATE_KEYS.contains(String.valueOf(entry.getKey()))
-                                ? Stream.of(Path.of(file)).filter(Files::isRegularFile)
-                                : Stream.empty());
-    }
-
-    /** Checks the first certificate of a chain, or the latest one of a file of CAs, which may keep expired ones. */
-    static Optional<Finding> certificate(NodeName name, Path file, Instant now) {
+    private void formerData(NodeReport report) {
         try {
-            List<X509Certificate> all = PemFile.read(file).certificates();
-            if (Renewal.hasFailed(all.get(0), now)) {
-                return Optional.of(notRenewed(file + " on " + name, all.get(0), now, "there"));
-            }
-            Instant expiry = all.stream()
-                    .limit(all.get(0).getBasicConstraints() < 0 ? 1 : all.size())
-                    .map(certificate -> certificate.getNotAfter().toInstant())
-                    .max(Comparator.naturalOrder())
-                    .orElseThrow();
-            long days = Duration.between(now, expiry).toDays();
-            return days >= CERTIFICATE_WARNING_DAYS
-                    ? Optional.empty()
-                    : Optional.of(
-                            new Finding(
-                                    Check.CERTIFICATE,
-                                    days < CERTIFICATE_CRITICAL_DAYS,
-                                    "The certificate %s on %s %s at %s"
-                                            .formatted(
-                                                    file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                                    "Replace it and run 'regentctl reload', or if it is the CA of 'regent init', run 'regent rotate'"));
+            generations.formerData().stream().findFirst().ifPresent(directory -> report.details()
+                    .put(NodeReport.FORMER_DATA, directory.toString()));
         } catch (IOException e) {
-            return Optional.of(warning(
-                    Check.CERTIFICATE,
-                    "%s cannot check a certificate: %s".formatted(name, e.getMessage()),
-                    "Replace the file"));
+            report.findings()
+                    .add(warning(
+                            Check.DISK,
+                            name + " cannot list its former data: " + DataDirectory.reason(e),
+                            "Check its state directory"));
         }
     }
 }

@@ -35,6 +35,7 @@ record NodeReport(
     static final String ALTERED = "altered";
     static final String DISK_FREE = "disk_free";
     static final String POOLER_PORT = "pooler_port";
+    static final String FORMER_DATA = "former_data";
     static final String BACKUP = "backup";
 
     private static final int FINDINGS_MAX = 100;

@@ -36,6 +36,10 @@ record Outage(Finding cause, String forecast) {
         if (!survey.hasDcs()) {
             return withoutDcs(survey);
         }
+        Optional<Outage> planned = new GenerationChecks(survey).outage();
+        if (planned.isPresent()) {
+            return planned.get();
+        }
         Settings settings = survey.cycle().orElseThrow().settings();
         Optional<NodeName> leader = survey.leader();
         if (leader.isEmpty()) {
@@ -118,7 +122,9 @@ record Outage(Finding cause, String forecast) {
                             .formatted(
                                     Survey.doNotAnswer(missing).replaceFirst("^the ", "The "),
                                     left == 1 ? survey.me() + " alone is" : "the others are"),
-                    "Start " + Finding.list(missing, left == survey.dcs().size() / 2 ? "or" : "and"),
+                    "Start " + Finding.list(missing, left == survey.dcs().size() / 2 ? "or" : "and")
+                            + ". If they are lost for good, run 'sudo regent recover' on "
+                            + (left == 1 ? survey.me() : "one remaining node"),
                     unseen);
         }
         if (survey.isEmbedded() && !missing.isEmpty()) {

@@ -5,9 +5,12 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Function;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SyncState;
+import org.pgregent.pg.backup.BackupRecords;
 import org.pgregent.rest.health.Finding;
 import org.pgregent.rest.metrics.LeaderChangeTimings.Kind;
 import org.pgregent.rest.metrics.LeaderChangeTimings.LeaderChange;
@@ -30,6 +33,8 @@ public final class RegentMetrics {
     public static void write(MetricsText text, Source source) {
         text.metric("pgregent_build_info", "gauge", "Version of pgregent running on this node.")
                 .sample("pgregent_build_info", "version", Agent.OWN_VERSION, "1");
+        backups(text, source.cycle().flatMap(cycle -> cycle.cluster()
+                .member(cycle.node().name())));
         text.metric("pgregent_decisions_total", "counter", "Decisions since the agent started, by action.");
         source.decisions()
                 .forEach((action, count) ->
@@ -114,5 +119,26 @@ public final class RegentMetrics {
                 "pgregent_" + kind + "_timestamp_seconds",
                 "Epoch timestamp of the start of the last " + kind + " observed by this node, 0 if none.",
                 last.map(t -> MetricsText.epoch(t.began())).orElse("0"));
+    }
+
+    private static void backups(MetricsText text, Optional<MemberView> own) {
+        Function<String, String> time = name ->
+                own.flatMap(member -> BackupRecords.of(member, name)).orElse(0L).toString();
+        text.gauge(
+                "pgregent_backup_timestamp_seconds",
+                "Epoch timestamp of the end of the latest backup, or 0.",
+                time.apply(BackupRecords.BACKUP));
+        text.gauge(
+                "pgregent_archive_gap_timestamp_seconds",
+                "Epoch timestamp of the last gap in the WAL archive, or 0.",
+                time.apply(BackupRecords.GAP));
+        text.gauge(
+                "pgregent_drill_passed_timestamp_seconds",
+                "Epoch timestamp of the last restore drill that has passed, or 0.",
+                time.apply(BackupRecords.DRILL_PASSED));
+        text.gauge(
+                "pgregent_drill_failed_timestamp_seconds",
+                "Epoch timestamp of the last restore drill that has failed, or 0.",
+                time.apply(BackupRecords.DRILL_FAILED));
     }
 }

@@ -129,6 +129,7 @@ class LagAndVersionsTest {
                 empty(),
                 empty(),
                 empty(),
+                Optional.empty(),
                 Evidence.NONE,
                 false);
         var wal = new PostgresView.Wal(empty(), behind(0), behind(replayLag), empty(), empty(), false, empty());

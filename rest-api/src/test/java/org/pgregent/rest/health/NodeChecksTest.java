@@ -33,7 +33,7 @@ class NodeChecksTest {
         Path file = TestCertificates.in(directory).issue("n1", "IP:127.0.0.1").certificate();
         Instant expiry = PemFile.read(file).certificates().get(0).getNotAfter().toInstant();
         assertThat(Stream.of(30, 29, 6, -1)
-                        .map(days -> NodeChecks.certificate(NAME, file, expiry.minus(Duration.ofDays(days)))
+                        .map(days -> CertificateChecks.certificate(NAME, file, expiry.minus(Duration.ofDays(days)))
                                 .map(Finding::critical)))
                 .containsExactly(Optional.empty(), Optional.of(false), Optional.of(true), Optional.of(true));
     }

@@ -63,21 +63,13 @@ class BackupIT {
     @Test
     void withS3() throws Exception {
         Machine n1 = cluster.node(1);
-        Machine n3 = cluster.node(3);
-        cluster.onAll("echo " + n3.address + " s3.test >>/etc/hosts");
-        n3.run(
-                "cd /mnt/shared; mkdir -p s3/backups; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3.test -keyout s3.key -out s3.crt 2>/dev/null; chmod 644 s3.crt");
-        n3.start(
-                        "cd /mnt/shared; exec " + cluster.installTools("--rclone")
-                                + "/rclone serve s3 s3 --addr :9000 --cert s3.crt --key s3.key --auth-key the-access-key,hush-secret",
-                        "")
-                .awaitOutput("Starting s3");
+        String server = startS3(cluster);
         n1.run("regentctl edit-config --force -p archive_mode=off");
         n1.await(HEALTH, "restart of n1, n2, n3");
         n1.run("regentctl restart --rolling --force");
         cluster.primary().sql("CREATE TABLE orders (id serial PRIMARY KEY)");
         DocPage page = cluster.page("backup.md");
-        String enable = page.block("s3://").strip() + " --endpoint s3.test:9000 --ca-file /mnt/shared/s3.crt";
+        String enable = page.block("enable --repo s3").strip() + server;
         assertThat(n1.start(enable, "the-access-key\nhush-wrong\nhush-phrase\nhush-phrase\n")
                         .exitsWith(1))
                 .contains("403", "unchanged")
@@ -163,7 +155,7 @@ class BackupIT {
     }
 
     private Machine lose(Machine primary) throws Exception {
-        primary.run("kill -KILL $(cat /run/agent.pid); pkill -KILL -u postgres");
+        primary.powerOff();
         return cluster.primary(cluster.except(primary));
     }
 
@@ -183,6 +175,20 @@ class BackupIT {
                         .replace("DATABASE", "postgres"));
         assertThat(primary.sql("SELECT count(*) FROM orders")).isEqualTo("12");
         assertThat(primary.run(page.block("--to"))).contains("is running on").doesNotContain("Restoring");
-        primary.run(page.block("--discard") + "test ! -e /var/lib/postgresql/15/.ha.regent/backup/copy");
+        primary.run(page.block("--discard\n") + "test ! -e /var/lib/postgresql/15/.ha.regent/backup/copy");
+    }
+
+    /** Starts an S3 server, and returns the options that name it. */
+    static String startS3(GuideCluster cluster) throws Exception {
+        Machine n3 = cluster.node(3);
+        cluster.onAll("echo " + n3.address + " s3.test >>/etc/hosts");
+        n3.run(
+                "cd /mnt/shared; mkdir -p s3/backups; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3.test -keyout s3.key -out s3.crt 2>/dev/null; chmod 644 s3.crt");
+        n3.start(
+                        "cd /mnt/shared; exec " + cluster.installTools("--rclone")
+                                + "/rclone serve s3 s3 --dir-cache-time 0s --addr :9000 --cert s3.crt --key s3.key --auth-key the-access-key,hush-secret",
+                        "")
+                .awaitOutput("Starting s3");
+        return " --endpoint s3.test:9000 --ca-file /mnt/shared/s3.crt";
     }
 }

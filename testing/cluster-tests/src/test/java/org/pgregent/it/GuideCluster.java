@@ -64,7 +64,8 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
                 kill $(cat /run/agent.pid) 2>/dev/null || exit 0
                 tail --pid $(cat /run/agent.pid) -s 0.1 -f /dev/null ;;
             restart) $0 stop; $0 start ;;
-            reload) kill -HUP $(cat /run/agent.pid) ;;
+            show) echo LoadState=loaded ;;
+              reload) kill -HUP $(cat /run/agent.pid) ;;
             *) exit 2 ;;
             esac
             """;
@@ -136,6 +137,17 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             });
         }
 
+        /** Kills the agent, the guard, PostgreSQL and the pooler. */
+        void powerOff() throws Exception {
+            run("kill -KILL $(cat /run/agent.pid) || true; while pkill -KILL -r D,R,S,T -u postgres; do :; done");
+        }
+
+        /** Leaves the machine as it is after the installation of the packages. */
+        void erase() throws Exception {
+            powerOff();
+            run("find /etc/pgregent /var/lib/postgresql -mindepth 1 -delete; rm -f /tmp/.s.PGSQL*");
+        }
+
         String sql(String statement) throws Exception {
             return run(psql(statement)).strip();
         }
@@ -165,10 +177,13 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         for (Host host : network.hosts()) {
             machines.add(new Machine(host));
         }
-        if (!initialized) {
-            return;
+        if (initialized) {
+            create(15, "--no-pooler");
         }
-        node(1).run("regent init --out /mnt/shared/cluster --postgres-version 15 --no-pooler"
+    }
+
+    void create(int version, String options) throws Exception {
+        node(1).run("regent init --out /mnt/shared/cluster --postgres-version " + version + " " + options
                 + machines.stream()
                         .map(machine -> " --node " + machine.name + "=" + machine.address)
                         .collect(Collectors.joining()));

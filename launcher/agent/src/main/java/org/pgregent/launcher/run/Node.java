@@ -33,6 +33,7 @@ import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
+import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.rest.MembersSocket;
 import org.pgregent.rest.RestApi;
 import org.pgregent.rest.RestServer;
@@ -245,10 +246,12 @@ public final class Node implements NodeLifecycle {
         watchers.forEach(created.statusBoard()::onCycle);
         created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
         created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
+        PgGenerations generations = injector.getInstance(PgGenerations.class);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
                 PgClients clients = injector.getInstance(PgClients.class);
                 IncludedPooler pooler = injector.getInstance(IncludedPooler.class);
-                Backups backups = injector.getInstance(Backups.class)) {
+                Backups backups = injector.getInstance(Backups.class);
+                generations) {
             created.statusBoard()
                     .onCycle(cycle -> created.announce(
                             BackupRecords.FIELD,

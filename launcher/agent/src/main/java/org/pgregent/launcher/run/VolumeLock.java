@@ -10,8 +10,8 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
-import org.pgregent.config.StateDirectory;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.pg.process.DiskSpace;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -82,7 +82,7 @@ final class VolumeLock implements AutoCloseable {
         }
         // A lock on a directory is useless once the directory is renamed or deleted. That cannot happen to a mount
         // point, so lock the data directory if it is one, and the state directory otherwise.
-        return acquire(StateDirectory.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
+        return acquire(DiskSpace.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
     }
 
     /** Locks the directory. While another process holds the lock, {@code tryAgain} decides once per second whether to retry. */

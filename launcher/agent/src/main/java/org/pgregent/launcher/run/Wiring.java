@@ -32,6 +32,7 @@ import org.pgregent.pg.PgPostgres;
 import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
+import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.rest.AgentNodeOperations;
@@ -39,6 +40,7 @@ import org.pgregent.rest.ConfigApi;
 import org.pgregent.rest.ConfigCheckJson;
 import org.pgregent.rest.DcsClusterOperations;
 import org.pgregent.rest.DrainJson;
+import org.pgregent.rest.GenerationApi;
 import org.pgregent.rest.HandoverApi;
 import org.pgregent.rest.LeaderChangeCauses;
 import org.pgregent.rest.Logs;
@@ -131,7 +133,14 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     Backups backups(PgPostgres server, HttpPeers peers, HttpFailsafe failsafe) {
-        return server.backups(new HttpBackups(peers, failsafe::credentials));
+        return server.backups(new HttpBackups("/regent/backup", peers, failsafe::credentials));
+    }
+
+    @Provides
+    @Singleton
+    PgGenerations generations(PgPostgres server, Backups backups, HttpPeers peers, HttpFailsafe failsafe, Waker waker)
+            throws IOException {
+        return server.generations(backups, new HttpBackups(GenerationApi.PATH, peers, failsafe::credentials), waker);
     }
 
     @Provides
@@ -233,6 +242,7 @@ final class Wiring extends AbstractModule {
             Tasks tasks,
             PgPostgres server,
             PgClients clients,
+            PgGenerations generations,
             Waker waker,
             DynamicConfigFile cached,
             ManagedPostmaster postmaster,
@@ -249,6 +259,7 @@ final class Wiring extends AbstractModule {
                         tasks,
                         server.scripts(),
                         clients,
+                        generations,
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
         agent.statusBoard()
@@ -297,6 +308,7 @@ final class Wiring extends AbstractModule {
             PgClients clients,
             IncludedPooler pooler,
             Backups backups,
+            PgGenerations generations,
             Clock clock,
             HttpPeers peers,
             Waker waker,
@@ -313,11 +325,13 @@ final class Wiring extends AbstractModule {
                 diagnostics,
                 clients,
                 pooler,
-                backups);
+                backups,
+                generations);
         Health health = new Health(local.name(), agent.statusBoard(), clock, checks, diagnostics, dcs, peers::get);
         LeaderChangeCauses causes =
                 new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
+        GenerationApi changes = new GenerationApi(local.name(), dcs, layout, agent.statusBoard(), clock, generations);
         return new RestApi(
                 local,
                 agent.statusBoard(),
@@ -336,6 +350,8 @@ final class Wiring extends AbstractModule {
                         request -> Map.of("timelines", causes.byTimeline()),
                         Route.BACKUP,
                         request -> HttpBackups.answer(backups, request),
+                        Route.GENERATION,
+                        request -> HttpBackups.answer(() -> changes.handle(request)),
                         Route.LOGS,
                         request -> Logs.of(request, diagnostics, pooler),
                         Route.CHECK_CONFIG,

@@ -16,6 +16,7 @@ import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailsafeView;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.Membership;
@@ -28,6 +29,7 @@ import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Failsafe;
+import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.Guard;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.Postgres;
@@ -89,6 +91,7 @@ class LostRaceTest {
                 failsafe,
                 new PostgresTasks(
                         unused(Postgres.class),
+                        unused(Generations.class),
                         unused(Scripts.class),
                         new TaskRunner(unused(Tasks.class), clock, waker),
                         lease,
@@ -112,7 +115,8 @@ class LostRaceTest {
                 List.of(),
                 Membership.NONE,
                 FailsafeView.NONE,
-                ClientsView.NONE);
+                ClientsView.NONE,
+                GenerationView.NONE);
         try (LogCapture log = new LogCapture()) {
             assertThat(executor.run(
                             new Action.AcquireLeadership(),

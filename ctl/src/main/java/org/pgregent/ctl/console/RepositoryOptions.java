@@ -1,4 +1,4 @@
-package org.pgregent.ctl;
+package org.pgregent.ctl.console;
 
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -9,21 +9,13 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.console.Terminal;
 import picocli.CommandLine.Option;
 
 /** The options that describe a backup repository. Secrets come from the environment or a prompt, because others can see a command line. */
-final class RepositoryOptions {
+public final class RepositoryOptions {
 
     private static final Pattern S3 = Pattern.compile("s3://([\\w.-]+)(/.*)?");
     private static final Pattern ENDPOINT = Pattern.compile("(?:https://)?([\\w.-]+)(?::(\\d{1,5}))?/?");
-
-    @Option(
-            names = "--repo",
-            paramLabel = "REPO",
-            description = "With enable: s3://BUCKET/PATH, or a directory that all nodes share. The keys for S3 are"
-                    + " read from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or asked for.")
-    String location = "";
 
     @Option(
             names = "--endpoint",
@@ -43,15 +35,16 @@ final class RepositoryOptions {
     @Option(
             names = "--encrypt",
             description =
-                    "Encrypt the repository with a passphrase, which is read from BACKUP_PASSPHRASE or asked for.")
+                    "The repository is encrypted with a passphrase, which is read from BACKUP_PASSPHRASE or asked for.")
     private boolean encrypt;
 
-    boolean hasSecrets() {
+    public boolean hasSecrets(String location) {
         return encrypt || location.startsWith("s3:");
     }
 
     /** Returns the lines for pgBackRest's configuration. */
-    List<String> lines(Terminal terminal, Map<String, String> environment) throws CtlException {
+    public List<String> lines(String location, boolean isNew, Terminal terminal, Map<String, String> environment)
+            throws CtlException {
         List<String> lines = new ArrayList<>();
         Matcher s3 = S3.matcher(location.replaceFirst("/+$", ""));
         if (s3.matches()) {
@@ -75,12 +68,17 @@ final class RepositoryOptions {
             lines.add("path=" + Path.of(location).normalize());
         } else {
             throw new CtlException(
-                    "--repo is missing or invalid: use s3://BUCKET/PATH, or the absolute path of a directory that all nodes share");
+                    (isNew ? "--repo" : "--from-backup")
+                            + " is missing or invalid: use s3://BUCKET/PATH, or the absolute path of a directory that all nodes share");
         }
         if (encrypt) {
-            terminal.println("Store the passphrase outside this cluster. Without it, nobody can restore the backups.");
+            if (isNew) {
+                terminal.println(
+                        "Store the passphrase outside this cluster. Without it, nobody can restore the backups.");
+            }
             String passphrase = secret("BACKUP_PASSPHRASE", terminal, environment);
-            if (!environment.containsKey("BACKUP_PASSPHRASE")
+            if (isNew
+                    && !environment.containsKey("BACKUP_PASSPHRASE")
                     && !passphrase.equals(terminal.password("Enter it again, from where you have stored it"))) {
                 throw new CtlException("the passphrases differ. Nothing was changed");
             }

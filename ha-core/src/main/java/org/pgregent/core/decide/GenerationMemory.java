@@ -1,0 +1,14 @@
+package org.pgregent.core.decide;
+
+import java.util.Optional;
+import org.pgregent.core.model.Versioned;
+
+/** The version of the /regent_generation key, and when this node first saw it. Time limits thus need no common clock. */
+public record GenerationMemory(Optional<String> version, long sinceNanos) implements Memory.Part {
+    static final GenerationMemory NONE = new GenerationMemory(Optional.empty(), 0);
+
+    GenerationMemory updated(Situation s) {
+        Optional<String> seen = s.cluster().generationKey().map(Versioned::version);
+        return seen.equals(version) ? this : new GenerationMemory(seen, s.now().monotonicNanos());
+    }
+}

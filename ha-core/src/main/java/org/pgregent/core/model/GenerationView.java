@@ -1,0 +1,107 @@
+package org.pgregent.core.model;
+
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+
+/**
+ * A node's part in the cluster's generations. It is also published in the member key.
+ *
+ * @param own what the data directory has recorded; empty in the cluster's first generation
+ */
+public record GenerationView(Optional<Generation> own, Optional<Work> work) {
+    public static final String FIELD = "regent_generation";
+    public static final GenerationView NONE = new GenerationView(Optional.empty(), Optional.empty());
+
+    public enum Step {
+        /** Does what is possible while clients work. For a restore, this completes the new data. */
+        PREPARE,
+        /** Completes the new data of an upgrade, while PostgreSQL is stopped. */
+        CONVERT,
+        /** Records that this node's data is out of date, and must not run even if the DCS forgets that. */
+        HOLD,
+        /** Sets the former data aside, and moves the new data into its place. */
+        INSTALL,
+        /** Sets the former data aside, so that the node is cloned. */
+        SET_ASIDE,
+        /** Records the cluster's generation in a data directory that belongs to it. */
+        RECORD,
+        /** Removes the new data. */
+        UNDO;
+
+        /** Whether nothing is left of the work after this step has succeeded. */
+        public boolean isLast() {
+            return compareTo(INSTALL) >= 0;
+        }
+    }
+
+    public enum State {
+        RUNNING,
+        DONE,
+        /** This includes a step that the agent's exit has interrupted. */
+        FAILED
+    }
+
+    /**
+     * The last step for a change. It survives a restart of the agent.
+     *
+     * @param data the new data, once it is complete and durable
+     * @param usesDataDirectory whether PostgreSQL must not be started until this or a later step has succeeded
+     * @param text the progress, or the error
+     */
+    public record Work(
+            long change, Step step, State state, Optional<Generation> data, boolean usesDataDirectory, String text) {
+        public boolean is(Step which, State how) {
+            return step == which && state == how;
+        }
+    }
+
+    public long id() {
+        return own.map(Generation::id).orElse(0L);
+    }
+
+    public Optional<Work> workFor(long change) {
+        return work.filter(known -> known.change() == change);
+    }
+
+    public Map<String, String> fields() {
+        Map<String, String> fields =
+                new TreeMap<>(Map.of("own", own.map(Generation::toString).orElse("first")));
+        work.ifPresent(known -> fields.putAll(Map.of(
+                "change",
+                Long.toString(known.change()),
+                "step",
+                known.step().name(),
+                "state",
+                known.state().name(),
+                "data",
+                known.data().map(Generation::toString).orElse(""),
+                "uses_data_directory",
+                Boolean.toString(known.usesDataDirectory()),
+                "text",
+                known.text())));
+        return fields;
+    }
+
+    /** Parses {@link #fields}, and leaves out whatever is invalid. */
+    public static GenerationView of(Map<?, ?> fields) {
+        String change = String.valueOf(fields.get("change"));
+        State state = Stream.of(State.values())
+                .filter(each -> each.name().equals(fields.get("state")))
+                .findFirst()
+                .orElse(State.FAILED);
+        return new GenerationView(
+                Generation.parse(String.valueOf(fields.get("own"))),
+                Stream.of(Step.values())
+                        .filter(step -> step.name().equals(fields.get("step")) && change.matches("\\d{1,18}"))
+                        .findFirst()
+                        .map(step -> new Work(
+                                Long.parseLong(change),
+                                step,
+                                state,
+                                Generation.parse(String.valueOf(fields.get("data"))),
+                                "true".equals(fields.get("uses_data_directory")),
+                                String.valueOf(fields.get("text")))));
+    }
+}

@@ -1,0 +1,325 @@
+package org.pgregent.core.rules;
+
+import java.time.Duration;
+import java.util.Optional;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Memory;
+import org.pgregent.core.decide.Situation;
+import org.pgregent.core.generation.GenerationPlanner;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.GenerationView.State;
+import org.pgregent.core.model.GenerationView.Step;
+import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.SlotPlan;
+import org.pgregent.core.model.TaskKind;
+import org.pgregent.core.stop.Phase;
+import org.pgregent.core.stop.PlannedStop;
+import org.pgregent.core.stop.Purpose;
+
+/** The rule that takes a node through the stages of a {@link GenerationKey}, as the {@link GenerationPlanner} decides. */
+record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
+    /** How long one node waits for another's step that normally takes under a second. Nothing is lost by going on. */
+    private static final Duration PATIENCE = Duration.ofSeconds(10);
+
+    static Optional<Decision> decide(Situation s) {
+        return s.cluster().generationKey().isEmpty()
+                        && s.node().generation().equals(GenerationView.NONE)
+                        && !s.cluster().mayHaveLostData()
+                ? Optional.empty()
+                : new NewGeneration(s, new GenerationPlanner(s), s.cluster().change()).decide();
+    }
+
+    private Optional<Decision> decide() {
+        Optional<Decision> first = (key.isUndecided() && s.cluster().reachable()
+                        ? plan.reasonToAbort().flatMap(this::abort)
+                        : Optional.<Decision>empty())
+                .or(() -> s.node().generation().work().flatMap(this::settle));
+        if (first.isPresent()) {
+            return first;
+        } else if (s.node().shutdownRequested()) {
+            return s.iLead() && plan.ownsDataDirectory() ? release("the agent is shutting down") : Optional.empty();
+        } else if (!s.cluster().reachable()) {
+            return plan.ownsDataDirectory() ? await("DCS is not accessible") : Optional.empty();
+        }
+        return switch (key.stage()) {
+            case PREPARING -> prepare().or(this::retireData);
+            case CONVERTING -> convert();
+            case COMMITTED -> retireData().or(this::resetKeys);
+            case STARTING, JOINING -> retireData().or(this::start);
+            case DONE, ABORTED -> retireData().or(this::takeBack).or(this::keepRecords);
+        };
+    }
+
+    /** Completes a move of the data directory, and undoes the work for a change that was not committed. */
+    private Optional<Decision> settle(Work work) {
+        boolean wanted = work.change() == key.change() && key.isUndecided()
+                || plan.awaitsInstallation()
+                || !s.cluster().reachable();
+        boolean failed = work.state() == State.FAILED;
+        if (!work.step().isLast()) {
+            return wanted ? Optional.empty() : run(Step.UNDO, work.change(), "removing the data that was prepared");
+        } else if (work.usesDataDirectory()
+                && s.iLead()
+                && (failed || !plan.isYoungerThan(s.settings().ttl()))) {
+            return release("the data directory is not usable: " + work.text());
+        } else if (failed) {
+            return s.node().shutdownRequested()
+                    ? Optional.empty()
+                    : run(work.step(), work.change(), "trying again after this failure: " + work.text());
+        }
+        return work.usesDataDirectory() ? await("waiting until the data directory is in place") : Optional.empty();
+    }
+
+    private Optional<Decision> prepare() {
+        boolean canBegin = key.kind() == Kind.UPGRADE
+                || key.kind() == Kind.RESTORE
+                        && (plan.iAm(Field.SOURCE) || plan.newData().isPresent());
+        if (canBegin && plan.iAm(Field.MEMBERS) && s.node().generation().work().isEmpty()) {
+            return run(Step.PREPARE, key.change(), "preparing the new data");
+        } else if (!plan.allPrepared()) {
+            return takeBack();
+        } else if (key.nodes(Field.COORDINATOR).isEmpty()) {
+            return plan.iAm(Field.SOURCE) ? enter(key, Stage.CONVERTING, "stopping all servers") : Optional.empty();
+        }
+        boolean isFree =
+                s.plannedStop().isEmpty() && s.memory().restart().underWay().isEmpty() && !s.busy();
+        return s.iLead() && (isFree || ownStop().isPresent()) ? stopPrimary() : Optional.empty();
+    }
+
+    private Optional<Phase> ownStop() {
+        return s.plannedStop()
+                .filter(stop -> stop.purpose() == Purpose.NEW_GENERATION && stop.phase() != Phase.TAKE_BACK)
+                .map(PlannedStop::phase);
+    }
+
+    private Optional<Decision> stopPrimary() {
+        Optional<Lsn> checkpoint = Successor.cleanShutdown(s).map(PostgresView.Control::checkpoint);
+        if (ownStop().filter(phase -> !phase.isBefore(Phase.STOP)).isEmpty()) {
+            return StopSteps.advance(
+                    s,
+                    new StopSteps.Order(
+                            Purpose.NEW_GENERATION,
+                            key.kind().description(),
+                            key.text(Field.NO_DRAIN).isEmpty(),
+                            s.memory(),
+                            this::abort,
+                            () -> s.start(
+                                    new Action.StopPostgres(false),
+                                    because("stopping the primary"),
+                                    entering(Phase.STOP))),
+                    ownStop());
+        } else if (s.busy()) {
+            return checkpoint.isPresent() && !s.isRecent(s.plannedStop().map(PlannedStop::sinceNanos), PATIENCE)
+                    ? s.start(
+                            new Action.StopPostgres(true),
+                            because("no longer waiting for the archiver and the standbys"),
+                            entering(Phase.STOP))
+                    : await("PostgreSQL is stopping");
+        }
+        return key.kind() == Kind.UPGRADE
+                        && (checkpoint.isEmpty() || !s.postgres().isStopped())
+                ? abort("the primary did not shut down cleanly")
+                : enter(
+                        key.with(Field.CHECKPOINT, checkpoint.orElse(Lsn.ZERO).bytes()),
+                        Stage.CONVERTING,
+                        "the primary has stopped");
+    }
+
+    /** This always decides, so no other rule starts or promotes the former data while a commit may be on its way. */
+    private Optional<Decision> convert() {
+        boolean upgrades = key.kind() == Kind.UPGRADE
+                && plan.workOf(s.me())
+                        .filter(work -> work.is(Step.PREPARE, State.DONE))
+                        .isPresent();
+        if (upgrades
+                && plan.isYoungerThan(PATIENCE)
+                && s.postgres()
+                        .wal()
+                        .replayed()
+                        .filter(lsn -> lsn.bytes() <= key.number(Field.CHECKPOINT))
+                        .isPresent()) {
+            return await("replaying the primary's shutdown checkpoint");
+        }
+        return stop().or(() ->
+                        upgrades && (plan.iAm(Field.SOURCE) || plan.newData().isPresent())
+                                ? run(Step.CONVERT, key.change(), "converting the data")
+                                : Optional.empty())
+                .or(() -> plan.iAm(Field.SOURCE) ? acquire() : Optional.empty())
+                .or(() -> plan.commit()
+                        .flatMap(next ->
+                                write(next, "committing, because the new data is on " + next.nodes(Field.HOLDERS))))
+                .or(() -> await("waiting for the commit"));
+    }
+
+    /** Returns empty unless this node's data is of an earlier generation. */
+    private Optional<Decision> retireData() {
+        return plan.isOutdated() ? stop().or(this::replaceData) : Optional.empty();
+    }
+
+    private Optional<Decision> replaceData() {
+        Optional<Work> work = s.node().generation().work();
+        if (plan.awaitsInstallation()
+                && !plan.iAm(Field.HELD)
+                && work.orElseThrow().change() == plan.clustersId()) {
+            return run(Step.INSTALL, plan.clustersId(), "installing the new data");
+        } else if (s.iLead()) {
+            return release("this node's data is of an earlier generation");
+        } else if (plan.awaitsInstallation()) {
+            return work.filter(last -> last.step() == Step.HOLD && last.state() != State.FAILED)
+                            .isPresent()
+                    ? s.waitBecause(
+                            "this standby keeps the former version until 'regentctl upgrade --finish' or '--back'")
+                    : run(Step.HOLD, work.orElseThrow().change(), "keeping the former data as a way back");
+        }
+        return s.leaderIsUp() && !key.isUnderWay() && work.isEmpty()
+                ? run(Step.SET_ASIDE, plan.clustersId(), "setting the former data aside, to clone the leader")
+                : await("this node's data is of an earlier generation, so it waits for a leader to clone");
+    }
+
+    /** No server accepts writes in this stage, and all holders have the same data, so there is nothing to elect. */
+    private Optional<Decision> resetKeys() {
+        Optional<Generation> own = key.generation()
+                .filter(generation -> plan.iAm(Field.HOLDERS)
+                        && s.postgres().control().filter(generation::contains).isPresent());
+        if (!s.iLead()) {
+            return own.flatMap(any -> acquire().or(this::startStandby))
+                    .or(() -> await("waiting for a leader that has the new data"));
+        }
+        if (own.isPresent() && s.postgres().sync().newClone()) {
+            return s.busy()
+                    ? await("waiting for the running task")
+                    : s.attempt(new Action.RecordCaughtUp(), because("this clone has all the WAL of its generation"));
+        }
+        return own.isEmpty()
+                ? release("this node does not have the new data")
+                : s.then(
+                        new Action.ResetKeys(own.get(), plan.firstSync(), key.with(Field.STAGE, Stage.STARTING)),
+                        because("resetting the cluster's keys"));
+    }
+
+    /** A standby that fails to connect waits five seconds, so it gets its upstream only when the primary has its slot. */
+    private Optional<Decision> start() {
+        boolean patient = plan.isYoungerThan(PATIENCE);
+        if (!s.iLead()) {
+            return key.stage() == Stage.STARTING && s.anotherLeads() && patient && plan.iAm(Field.HOLDERS)
+                    ? startStandby().or(() -> await("waiting for the primary"))
+                    : Optional.empty();
+        } else if (ownStop().isPresent()) {
+            // A start as a standby would empty the unlogged tables.
+            return s.then(new Action.Wait(), because("starting the new data as primary"), entering(Phase.TAKE_BACK));
+        } else if (!s.postgres().isPrimary()) {
+            return Optional.empty();
+        } else if (key.stage() == Stage.STARTING) {
+            SlotPlan slots = SlotPlanner.plan(s);
+            return patient && !slots.create().isEmpty()
+                    ? s.thenSoon(new Action.SyncSlots(slots), because("creating the replication slots"), StopSteps.SOON)
+                    : enter(key, Stage.JOINING, "the primary is running");
+        }
+        return patient && !plan.firstStandbys().stream().allMatch(member -> Successor.streams(s, member.name()))
+                ? await("waiting until the standbys stream")
+                : enter(key, Stage.DONE, "the new generation is running");
+    }
+
+    private Optional<Decision> startStandby() {
+        return s.hasData() && s.postgres().isStopped() && !s.busy()
+                ? s.attemptOrSkip(
+                        new Action.StartReplica(Optional.empty()), because("starting the new data as a standby"))
+                : Optional.empty();
+    }
+
+    /** Lets the coordinator of an aborted change go on as the primary. */
+    private Optional<Decision> takeBack() {
+        return ownStop()
+                .flatMap(phase -> phase.isBefore(Phase.STOP) || s.postgres().standbySignal()
+                        ? s.then(new Action.Wait(), because("aborted"), s.abandoningStop())
+                        : stop().or(() -> s.then(
+                                new Action.Wait(),
+                                because("aborted, so the former data is started again"),
+                                entering(Phase.TAKE_BACK))));
+    }
+
+    private Optional<Decision> keepRecords() {
+        GenerationView own = s.node().generation();
+        boolean serves = s.iLead() && s.postgres().isPrimary();
+        if (serves
+                && own.own()
+                        .filter(later -> later.id() > plan.clustersId()
+                                && s.cluster().systemId().equals(Optional.of(later.system())))
+                        .isPresent()) {
+            return write(
+                    GenerationKey.NONE.with(Field.GENERATION, own.own().orElseThrow()),
+                    "the DCS does not know this primary's generation");
+        } else if (serves && plan.holdHasExpired()) {
+            return write(
+                    key.with(Field.HELD, ""),
+                    "the held standby has reached its limit of time or WAL, and joins the cluster");
+        } else if (own.id() < plan.clustersId()
+                && own.work().isEmpty()
+                && s.postgres().role().isPresent()
+                && !s.busy()) {
+            return run(Step.RECORD, plan.clustersId(), "recording the generation in the data directory");
+        }
+        return plan.laterMember()
+                .filter(any -> s.nobodyLeads() && !s.node().mayBeWritable())
+                .flatMap(later -> await(later + " has the data of a later generation"));
+    }
+
+    private Optional<Decision> stop() {
+        if (s.node().isRunning(TaskKind.STOP)) {
+            return await("PostgreSQL is stopping");
+        }
+        return s.postgres().isStopped() && !s.busy()
+                ? Optional.empty()
+                : s.attempt(Fencing.stopHarderAfterFailure(s), because("stopping PostgreSQL"));
+    }
+
+    private Optional<Decision> acquire() {
+        return s.nobodyLeads() && s.leaseHasTime() && s.node().guard().allowsLeading()
+                ? s.then(new Action.AcquireLeadership(), because("acquiring the leader key"))
+                : Optional.empty();
+    }
+
+    private Optional<Decision> release(String why) {
+        return s.releaseKey(because("releasing the leader key, because " + why));
+    }
+
+    private Optional<Decision> abort(String why) {
+        return write(key.aborted(why), "aborting, because " + why);
+    }
+
+    private Optional<Decision> enter(GenerationKey next, Stage stage, String why) {
+        return write(next.with(Field.STAGE, stage), why);
+    }
+
+    private Optional<Decision> write(GenerationKey next, String why) {
+        return s.then(new Action.WriteGeneration(next), because(why));
+    }
+
+    private Optional<Decision> run(Step step, long change, String why) {
+        return s.then(new Action.BeginStep(step, change), because(why));
+    }
+
+    /** Member keys are not watched, so they are polled while clients wait. */
+    private Optional<Decision> await(String what) {
+        boolean urgent =
+                key.isUnderWay() && plan.isYoungerThan(PATIENCE) && s.cluster().reachable();
+        return s.waitBecause(because(what), urgent ? StopSteps.SOON.multipliedBy(2) : RunningTask.SOON)
+                .map(wait -> wait.withRemedy(Remedies.GENERATION));
+    }
+
+    private Memory entering(Phase phase) {
+        return StopSteps.entering(s, Purpose.NEW_GENERATION, phase);
+    }
+
+    private String because(String why) {
+        return (key.change() == 0 ? "" : key.kind().description() + ": ") + why;
+    }
+}

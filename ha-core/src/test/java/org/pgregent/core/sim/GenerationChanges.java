@@ -1,0 +1,260 @@
+package org.pgregent.core.sim;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.EnumSet;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.SystemId;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.sim.Branch.Point;
+
+/** Requests restores, upgrades and returns, lets any node fail at any of their steps, and checks their commits. */
+final class GenerationChanges {
+    /** The faults that go with these changes. Most others are operators, whose own checks assume one history. */
+    static final Set<Fault> FAULTS = EnumSet.of(
+            Fault.AGENT_CRASH,
+            Fault.CRASH_BETWEEN_CALLS,
+            Fault.POSTGRES_CRASH,
+            Fault.NODE_CRASH,
+            Fault.AGENT_FREEZE,
+            Fault.FREEZE_BETWEEN_CALLS,
+            Fault.CUT_FROM_DCS,
+            Fault.CUT_BETWEEN_NODES,
+            Fault.SLOW_NETWORK,
+            Fault.DCS_OUTAGE,
+            Fault.DCS_ELECTION,
+            Fault.DELAYED_WRITES,
+            Fault.SLOW_STOP,
+            Fault.DISK_FULL,
+            Fault.GUARD_KILLED,
+            Fault.CLEAN_RESTART,
+            Fault.POWER_FAILURE,
+            Fault.SLOW_DCS,
+            Fault.TTL_CHANGED);
+
+    static final String KEY = SimCluster.BASE + "/regent_generation";
+    private static final long SECOND = 1_000_000_000L;
+    private static final Duration PAUSE = Duration.ofSeconds(60);
+
+    private record Data(Generation generation, Point start, Point convertedFrom) {}
+
+    private final SimCluster cluster;
+    private final Map<Long, Data> produced = new HashMap<>();
+    private GenerationKey key = GenerationKey.NONE;
+    private Optional<Point> committed = Optional.empty();
+    private boolean enabled;
+
+    GenerationChanges(SimCluster cluster) {
+        this.cluster = cluster;
+    }
+
+    /** Returns by how much a change may extend a drain. */
+    Duration pause() {
+        return enabled ? PAUSE : Duration.ZERO;
+    }
+
+    void begin() {
+        enabled = true;
+        cluster.scheduler().after(cluster.random().nextLong(60 * SECOND), () -> {
+            if (cluster.faults().isOn() && !key.isUnderWay()) {
+                cluster.primary().ifPresent(this::request);
+            }
+            begin();
+        });
+    }
+
+    private void request(SimNode primary) {
+        List<NodeName> members = cluster.nodes().stream()
+                .filter(node -> cluster.dcs().member(node.name()).isPresent())
+                .map(SimNode::localName)
+                .toList();
+        Optional<SimNode> held = key.nodes(Field.HELD).stream()
+                .map(name -> cluster.node(name.value()))
+                .findFirst();
+        if (!members.contains(primary.localName())
+                || held.filter(node -> node.postgres().wal == null).isPresent()) {
+            return;
+        }
+        Kind kind = held.isPresent() ? Kind.BACK : cluster.random().nextBoolean() ? Kind.RESTORE : Kind.UPGRADE;
+        NodeName any = members.get(cluster.random().nextInt(members.size()));
+        GenerationKey next = key.requesting(kind, Instant.EPOCH)
+                .with(Field.MEMBERS, members)
+                .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
+                .with(
+                        Field.COORDINATOR,
+                        kind != Kind.UPGRADE && cluster.random().nextInt(4) == 0 ? "" : primary.name());
+        key = switch (kind) {
+            case RESTORE -> next.with(Field.SOURCE, any).with(Field.TIMELINE, cluster.highestTimeline() + 3);
+            case UPGRADE ->
+                next.with(Field.SOURCE, primary.name())
+                        .with(
+                                Field.HOLD,
+                                any.equals(primary.localName())
+                                                || members.size() < 3
+                                                || cluster.node(any.value())
+                                                        .tags()
+                                                        .noFailover()
+                                        ? ""
+                                        : any)
+                        .with(Field.HOLD_BYTES, 1 << 30)
+                        .with(Field.HOLD_SECONDS, 60);
+            case BACK ->
+                next.with(Field.SOURCE, held.get().name())
+                        .with(Field.MEMBERS, held.get().name())
+                        .with(
+                                Field.RETURN_TO,
+                                describe(
+                                        next,
+                                        held.get().postgres().systemId.orElseThrow(),
+                                        held.get().postgres().wal,
+                                        primary));
+        };
+        cluster.trace().add("operator", "requests " + key);
+        cluster.dcs().operatorWrites(KEY, Json.spaced(key.fields()));
+    }
+
+    private Generation describe(GenerationKey change, String system, Point start, SimNode source) {
+        Generation generation = new Generation(
+                change.change(),
+                new SystemId(system),
+                18,
+                new WalEnd(new Timeline(start.branch().timeline()), new Lsn(start.lsn() - PgServer.RECORD_BYTES)));
+        produced.put(change.change(), new Data(generation, start, source.postgres().wal));
+        return generation;
+    }
+
+    /** Returns the new data, if the node can make or fetch it. */
+    Optional<Generation> produce(SimNode node, GenerationKey change) {
+        SimNode source = cluster.node(change.text(Field.SOURCE));
+        Point own = node.postgres().wal;
+        if (node != source) {
+            return Optional.ofNullable(produced.get(change.change()))
+                    .filter(data ->
+                            source.isAgentResponsive() && cluster.replication().reaches(node, source))
+                    .filter(data -> change.kind() == Kind.RESTORE
+                            || data.convertedFrom().equals(own))
+                    .map(Data::generation);
+        } else if (own == null) {
+            return Optional.empty();
+        } else if (change.kind() == Kind.UPGRADE) {
+            return Optional.of(describe(
+                    change,
+                    cluster.newSystemId(),
+                    new Point(cluster.newBranch(1, null, 0), own.lsn() + 0x1000000),
+                    node));
+        }
+        Point target = own.backTo((own.branch().start() + own.lsn() + 1) / 2);
+        return node.postgres()
+                .systemId
+                .filter(id -> cluster.ledger().clusterId().equals(Optional.of(id)))
+                .map(id -> describe(
+                        change,
+                        id,
+                        new Point(
+                                cluster.newBranch(change.number(Field.TIMELINE), target.branch(), target.lsn()),
+                                target.lsn() + 2 * PgServer.RECORD_BYTES),
+                        node));
+    }
+
+    Point startOf(Generation generation) {
+        return produced.get(generation.id()).start();
+    }
+
+    /** Called for every new reason of an agent. */
+    void decided(String reason) {
+        if (!key.isUnderWay()
+                || !reason.startsWith(key.kind().description())
+                || !cluster.faults().isOn()
+                || cluster.random().nextInt(40) != 0) {
+            return;
+        }
+        SimNode victim =
+                cluster.nodes().get(cluster.random().nextInt(cluster.nodes().size()));
+        cluster.scheduler().after(1, () -> {
+            if (victim.guard().canFence() && cluster.random().nextBoolean()) {
+                victim.crashAgent();
+            } else {
+                victim.crashMachine();
+            }
+            cluster.scheduler().after(cluster.random().nextLong(60 * SECOND), victim::startAgent);
+        });
+    }
+
+    void written(String text) {
+        GenerationKey before = key;
+        key = GenerationKey.of(Json.object(text).orElseThrow());
+        cluster.liveness()
+                .suspendUntil(cluster.scheduler().now() + (key.stage() == Stage.CONVERTING ? PAUSE.toNanos() : 0));
+        if (key.generation().equals(before.generation())) {
+            return;
+        }
+        Data data = produced.get(key.change());
+        long copies = cluster.nodes().stream()
+                .filter(node -> node.generations().work.flatMap(Work::data).equals(key.generation()))
+                .count();
+        if (key.kind() != Kind.BACK
+                && copies < Math.min(2, key.nodes(Field.MEMBERS).size())) {
+            cluster.violated(Invariant.GENERATION_ON_TWO, "the generation is committed with " + copies + " copies");
+        } else if (key.kind() == Kind.UPGRADE
+                && cluster.ledger()
+                        .lastAcknowledged()
+                        .filter(last -> !last.isPrefixOf(data.convertedFrom()))
+                        .isPresent()) {
+            cluster.violated(
+                    Invariant.ONE_GENERATION,
+                    "the upgrade lacks the commit at "
+                            + cluster.ledger().lastAcknowledged().get());
+        }
+        committed = Optional.of(data.start());
+        cluster.rulesThatDecided().add("commit of " + key.kind());
+        cluster.ledger().replaced(data.generation().system().value());
+    }
+
+    /** Whether the node's WAL is of the committed generation. */
+    boolean isCurrent(SimNode node) {
+        return committed
+                .filter(start -> node.postgres().wal == null || !start.isPrefixOf(node.postgres().wal))
+                .isEmpty();
+    }
+
+    Optional<String> violation() {
+        return !enabled
+                ? Optional.empty()
+                : cluster.nodes().stream()
+                        .filter(node ->
+                                node.postgres().acceptsWrites() && (!isCurrent(node) || key.stage() == Stage.COMMITTED)
+                                        || node.postgres().isAlive()
+                                                && node.generations()
+                                                        .work
+                                                        .filter(Work::usesDataDirectory)
+                                                        .isPresent())
+                        .map(node -> node.name() + " runs at " + node.postgres().wal + ", but the generation is " + key)
+                        .findFirst();
+    }
+
+    Optional<String> healthProblem() {
+        return key.isUnderWay()
+                        || cluster.nodes().stream()
+                                .anyMatch(node -> node.generations().work.isPresent())
+                ? Optional.of("the change of generation has not ended: " + key)
+                : Optional.empty();
+    }
+
+    boolean isResetting() {
+        return key.stage() == Stage.COMMITTED;
+    }
+}

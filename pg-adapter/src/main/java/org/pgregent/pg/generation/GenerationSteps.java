@@ -1,0 +1,139 @@
+package org.pgregent.pg.generation;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationView.Step;
+import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.Backups;
+import org.pgregent.pg.backup.RestoreJobs;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.copy.Users;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+
+/** Carries out the steps of a change of generation on this node. They block, and run one at a time. */
+public final class GenerationSteps {
+    private static final Duration TIMEOUT = Duration.ofSeconds(30);
+
+    /** What the steps need of the server that they replace. */
+    public interface Server {
+        /** Throws unless PostgreSQL is stopped. */
+        void requireStopped() throws PostgresException, InterruptedException;
+
+        /** Forgets what was known about the former data directory. */
+        void replaced() throws PostgresException, IOException;
+    }
+
+    private final PgConfigFiles files;
+    private final Programs programs;
+    private final Connections connections;
+    private final Server server;
+    private final RestoreJobs restores;
+    private final Backups.Members members;
+    private volatile Optional<Manifest> offered = Optional.empty();
+
+    public GenerationSteps(
+            PgConfigFiles files,
+            Programs programs,
+            Connections connections,
+            Server server,
+            RestoreJobs restores,
+            Backups.Members members) {
+        this.files = files;
+        this.programs = programs;
+        this.connections = connections;
+        this.server = server;
+        this.restores = restores;
+        this.members = members;
+    }
+
+    NewData data() throws IOException {
+        return NewData.beside(files.config().dataDir());
+    }
+
+    Installation installation() throws IOException {
+        return new Installation(data(), files.config().directories().stateDir().resolve("installations"));
+    }
+
+    /** Returns the files that the other members fetch from this one. Thread-safe. */
+    Optional<Manifest> offered() {
+        return offered;
+    }
+
+    /** Returns the new data if this step has completed it. */
+    Optional<Generation> run(Work work, ClusterView cluster, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        GenerationKey key = cluster.change();
+        boolean isSource = key.names(Field.SOURCE, files.config().name());
+        NewData data = data();
+        offered = Optional.empty();
+        switch (work.step()) {
+            case PREPARE, CONVERT -> {
+                data.create();
+                if (isSource) {
+                    progress.accept("stopping the copy");
+                    manifestOf(restores.beginGeneration(
+                                    key.number(Field.TIMELINE), Users.afterRestore(connections.users())))
+                            .linkInto(data);
+                    offered = Optional.of(manifestOf(data.directory()));
+                } else {
+                    fetch(cluster, progress);
+                }
+                return Optional.of(data.complete(work.change(), programs));
+            }
+            case INSTALL, SET_ASIDE -> {
+                server.requireStopped();
+                if (work.step() == Step.INSTALL) {
+                    restores.retireCopy(data.directory());
+                }
+                installation().run(work.change(), work.step() == Step.INSTALL);
+                server.replaced();
+            }
+            case RECORD -> {
+                if (cluster.generation()
+                                .filter(now -> now.id() == work.change())
+                                .isPresent()
+                        && Files.exists(data.live().resolve("PG_VERSION"))) {
+                    GenerationFile.write(data.live(), cluster.generation().get());
+                }
+            }
+            case UNDO -> data.remove();
+            case HOLD -> {}
+        }
+        return Optional.empty();
+    }
+
+    private Manifest manifestOf(Path directory) throws PostgresException, IOException, InterruptedException {
+        return Manifest.of(
+                directory, new ControlData(programs, directory).listing(Deadline.in(TIMEOUT), Duration.ZERO));
+    }
+
+    private void fetch(ClusterView cluster, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        MemberView source = cluster.change().nodes(Field.SOURCE).stream()
+                .findFirst()
+                .flatMap(cluster::member)
+                .orElseThrow(() -> new PostgresException("the node with the new data has left the cluster"));
+        Manifest.fetch(
+                (entry, offset) -> members.ask(
+                        source,
+                        Map.of("action", "read", "change", cluster.change().change(), "entry", entry, "offset", offset),
+                        TIMEOUT),
+                data(),
+                progress);
+    }
+}

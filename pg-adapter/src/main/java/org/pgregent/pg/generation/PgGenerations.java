@@ -1,0 +1,216 @@
+package org.pgregent.pg.generation;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.nio.channels.ClosedByInterruptException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.function.Consumer;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.GenerationView.State;
+import org.pgregent.core.model.GenerationView.Step;
+import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.port.Generations;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.GenerationFile;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
+
+/** Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after it. Thread-safe. */
+public final class PgGenerations implements Generations, AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final Duration RETRY_DELAY = Duration.ofSeconds(2);
+
+    /** An error goes into the member key. */
+    private static final int TEXT_MAX = 1000;
+
+    private final PgConfig config;
+    private final Path file;
+    private final GenerationSteps steps;
+    private final Consumer<Generation> beforeClone;
+    private final Runnable waker;
+    private final ExecutorService thread = Executors.newSingleThreadExecutor(body -> {
+        Thread own = new Thread(body, "generation");
+        own.setDaemon(true);
+        return own;
+    });
+
+    private Future<?> running = CompletableFuture.completedFuture(null);
+    private long begun;
+    private volatile Optional<Work> work = Optional.empty();
+    private volatile Optional<Generation> own = Optional.empty();
+
+    public PgGenerations(PgConfig config, GenerationSteps steps, Consumer<Generation> beforeClone, Runnable waker)
+            throws IOException {
+        this.config = config;
+        this.file = config.directories().stateDir().resolve("generation-work.json");
+        this.steps = steps;
+        this.beforeClone = beforeClone;
+        this.waker = waker;
+        if (Files.exists(file)) {
+            work = GenerationView.of(JSON.readValue(file.toFile(), Map.class))
+                    .work()
+                    .map(last -> last.state() == State.RUNNING
+                            ? changed(last, State.FAILED, "its agent was restarted")
+                            : last);
+        }
+    }
+
+    @Override
+    public GenerationView observe() {
+        // The work is read first, so that the directory shows the effect of a step that is seen to have ended.
+        Optional<Work> seen = work;
+        try {
+            own = GenerationFile.read(config.dataDir());
+        } catch (IOException e) {
+            LOG.debug("Cannot read the data directory's generation, so the last known one counts", e);
+        }
+        return new GenerationView(own, seen);
+    }
+
+    @Override
+    public synchronized void begin(Step step, long change, ClusterView cluster) {
+        Optional<Work> failed = work.filter(last -> last.is(step, State.FAILED));
+        boolean usesDataDirectory =
+                switch (step) {
+                    case INSTALL, SET_ASIDE -> true;
+                    case CONVERT -> cluster.change().names(Field.SOURCE, config.name());
+                    case UNDO -> work.filter(Work::usesDataDirectory).isPresent();
+                    case PREPARE, HOLD, RECORD -> false;
+                };
+        Work next = new Work(
+                change,
+                step,
+                State.RUNNING,
+                work.flatMap(Work::data).filter(any -> step != Step.UNDO),
+                usesDataDirectory,
+                failed.map(Work::text).orElse(""));
+        long number = ++begun;
+        running.cancel(true);
+        work = Optional.of(next);
+        running = thread.submit(() -> run(number, next, cluster, failed.isPresent() ? RETRY_DELAY : Duration.ZERO));
+    }
+
+    private void run(long number, Work next, ClusterView cluster, Duration delay) {
+        try {
+            Thread.sleep(delay.toMillis());
+            // A full disk must not prevent the step that frees it. The record of the step before also leads to this
+            // one.
+            if (next.step() != Step.UNDO) {
+                save(Optional.of(next));
+            }
+            Optional<Generation> data =
+                    steps.run(next, cluster, text -> publish(number, Optional.of(changed(next, State.RUNNING, text))));
+            Optional<Work> done = Optional.of(new Work(
+                            next.change(), next.step(), State.DONE, data.or(next::data), next.usesDataDirectory(), ""))
+                    .filter(any -> !next.step().isLast());
+            save(done);
+            publish(number, done);
+        } catch (InterruptedException | ClosedByInterruptException canceled) {
+            LOG.info("The step {} of the restore or upgrade was canceled", next.step());
+        } catch (PostgresException | IOException | RuntimeException | OutOfMemoryError e) {
+            String why = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
+            LOG.atLevel(why.equals(next.text()) ? Level.DEBUG : Level.WARN)
+                    .log("The step {} of the restore or upgrade has failed: {}", next.step(), why);
+            publish(number, Optional.of(changed(next, State.FAILED, why)));
+        }
+    }
+
+    private static Work changed(Work last, State state, String text) {
+        return new Work(
+                last.change(),
+                last.step(),
+                state,
+                last.data(),
+                last.usesDataDirectory(),
+                text.substring(0, Math.min(text.length(), TEXT_MAX)));
+    }
+
+    private synchronized void publish(long number, Optional<Work> now) {
+        if (number == begun && !now.equals(work)) {
+            work = now;
+            waker.run();
+        }
+    }
+
+    private void save(Optional<Work> now) throws IOException {
+        if (now.isPresent()) {
+            AtomicFiles.write(
+                    file,
+                    JSON.writeValueAsBytes(new GenerationView(Optional.empty(), now).fields()),
+                    AtomicFiles.PRIVATE_FILE);
+        } else if (Files.deleteIfExists(file)) {
+            AtomicFiles.sync(file.getParent());
+        }
+    }
+
+    @Override
+    public void beforeClone(Generation generation) {
+        beforeClone.accept(generation);
+    }
+
+    @Override
+    public void afterClone(Generation generation) throws PostgresException {
+        try {
+            GenerationFile.write(config.dataDir(), generation);
+        } catch (IOException e) {
+            throw new PostgresException("cannot record the generation of the clone: " + DataDirectory.reason(e), e);
+        }
+    }
+
+    /** Returns the directories that restores and upgrades have set aside. */
+    public List<Path> formerData() throws IOException {
+        return steps.installation().formerData();
+    }
+
+    /** Carries out the request of an authenticated caller that concerns only this node. Blocks. */
+    public Map<String, Object> handle(Map<String, ?> request)
+            throws PostgresException, IOException, InterruptedException {
+        switch (String.valueOf(request.get("action"))) {
+            case "read" -> {
+                Optional<Manifest> manifest = steps.offered();
+                if (manifest.isEmpty()
+                        || observe().workFor(Manifest.number(request, "change")).isEmpty()) {
+                    throw new PostgresException(config.name() + " no longer offers the new data");
+                }
+                return manifest.get().read((int) Manifest.number(request, "entry"), Manifest.number(request, "offset"));
+            }
+            case "discard-former" -> {
+                for (Path directory : formerData()) {
+                    LOG.warn("Deleting {} on request", directory);
+                    NewData.delete(directory);
+                }
+            }
+            case "inspect" -> {}
+            default ->
+                throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
+        }
+        return Map.of(
+                "obstacles",
+                steps.data().obstacles(),
+                "former",
+                formerData().stream().map(Path::toString).toList());
+    }
+
+    /** Cancels the running step. The next agent repeats or undoes it. */
+    @Override
+    public void close() {
+        thread.shutdownNow();
+    }
+}

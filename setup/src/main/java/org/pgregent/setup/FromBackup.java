@@ -1,0 +1,216 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.console.RepositoryOptions;
+import org.pgregent.ctl.console.ScheduleParser;
+import org.pgregent.ctl.console.Terminal;
+import org.pgregent.pg.backup.BackupCatalog;
+import org.pgregent.pg.backup.RebuiltDatabase;
+import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.copy.Users;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+
+/** The part of {@code regent init} that restores a lost cluster's database. Until {@link #install}, an exit of the process removes it all. */
+final class FromBackup {
+    /** These would make a copy write to the original's archive, or depend on the lost machines. */
+    private static final Pattern NOT_KEPT = Pattern.compile(
+            "archive_.*|ssl.*_file|ssl|synchronous_standby_names|synchronized_standby_slots|include.*|(hba|ident|external_pid)_file|data_directory");
+
+    private static final Set<String> SIZES =
+            Set.of("shared_buffers", "effective_cache_size", "max_wal_size", "min_wal_size", "max_slot_wal_keep_size");
+    private static final String SUBSCRIBES = "has_enabled_subscriptions";
+
+    static final class Options {
+        @Option(
+                names = "--from-backup",
+                paramLabel = "REPO",
+                description =
+                        "Restore the database and its settings from the repository of 'regentctl backup enable'. The new cluster does not write to it.")
+        Optional<String> location = Optional.empty();
+
+        @Option(
+                names = "--to",
+                paramLabel = "TIME",
+                description = "With --from-backup: the time to restore. Default: the end of the archive.")
+        Optional<String> to = Optional.empty();
+
+        @Option(
+                names = "--accept-gap",
+                description = "With --from-backup: go on even if the recovery ends before the archive does.")
+        boolean acceptGap;
+
+        @Mixin
+        RepositoryOptions repository = new RepositoryOptions();
+    }
+
+    private final Options options;
+    private final RebuiltDatabase database;
+    private final BackupCatalog catalog;
+    private final Optional<Instant> time;
+    private final Map<String, Object> saved = new TreeMap<>();
+    private final Map<String, Object> postgresql = new TreeMap<>();
+    private final Map<String, Object> parameters = new TreeMap<>();
+
+    /** Opens the repository. */
+    FromBackup(Options options, Path base, Optional<String> scope)
+            throws IOException, CtlException, PostgresException, InterruptedException {
+        Terminal terminal = Terminal.ofProcess();
+        this.options = options;
+        this.time = ScheduleParser.parse(options.to.orElse(""), terminal)
+                .map(given -> given.local().toInstant(given.zone().orElseThrow()));
+        this.database = new RebuiltDatabase(
+                Stream.concat(Stream.of("env", "-C", "/"), SetupCommand.postgres().prefix(List.of()).stream())
+                        .toList(),
+                base.toAbsolutePath().resolve(".regent-restore"));
+        List<String> lines = options.repository.lines(options.location.orElseThrow(), false, terminal, System.getenv());
+        Runtime.getRuntime().addShutdownHook(new Thread(this::remove));
+        List<BackupCatalog> all = database.open(lines);
+        this.catalog = all.stream()
+                .filter(each -> all.size() == 1 || scope.equals(Optional.of(each.stanza())))
+                .findFirst()
+                .orElseThrow(() -> new SetupException(
+                        all.isEmpty()
+                                ? options.location.get()
+                                        + " has no backups: use the path that was given to 'regentctl backup enable'"
+                                : "the repository has the clusters "
+                                        + all.stream()
+                                                .map(BackupCatalog::stanza)
+                                                .toList() + ": choose one with --cluster"));
+    }
+
+    private synchronized void remove() {
+        try {
+            ProcessHandle.current().descendants().forEach(ProcessHandle::destroyForcibly);
+            database.remove();
+        } catch (PostgresException | InterruptedException e) {
+            System.err.println("Delete " + database.work() + ", which has the repository's keys: " + e.getMessage());
+        }
+    }
+
+    int version() {
+        return catalog.version();
+    }
+
+    /** Restores the database, and returns the new secrets that it has been given. */
+    ClusterSettings restore(Optional<String> scope, Path bin)
+            throws PostgresException, IOException, InterruptedException {
+        ClusterSettings settings = ClusterSettings.generate(scope.orElse(catalog.stanza()), version(), false);
+        Set<String> shown = new HashSet<>();
+        database.restore(catalog, time, line -> {
+            if (shown.add(line.replaceFirst("\\d %$", ""))) {
+                System.out.println(Terminal.harmless(line));
+            }
+        });
+        readSettings();
+        List<String> rules = rules("pg_hba");
+        // Applications may use the roles of a cluster that 'regent init' has not created, so their passwords stay.
+        if (!rules.containsAll(NodeFiles.agentRules(settings))) {
+            settings = ClusterSettings.generate(settings.scope(), version(), true);
+        }
+        postgresql.put(
+                "pg_hba",
+                Stream.concat(NodeFiles.agentRules(settings).stream(), rules.stream())
+                        .distinct()
+                        .toList());
+        postgresql.put("pg_ident", rules("pg_ident"));
+        PgConfig.Credentials superuser = credentials(settings.superuser());
+        List<String> statements = new ArrayList<>(Users.afterRestore(
+                new PgConfig.Authentication(superuser, credentials(settings.replication()), superuser)));
+        statements.add("SELECT '" + SUBSCRIBES + "' FROM pg_subscription WHERE subenabled LIMIT 1");
+        System.out.println("Replaying WAL up to " + time.map(Instant::toString).orElse("the end of the archive"));
+        if (database.recover(catalog, time.isEmpty() && !options.acceptGap, bin, statements).stream()
+                .anyMatch(line -> line.contains(SUBSCRIBES))) {
+            parameters.put("max_logical_replication_workers", 0);
+            System.out.println(
+                    "Subscriptions stay off, because a copy would take changes away from the original. To run them, raise max_logical_replication_workers.");
+        }
+        return settings;
+    }
+
+    private void readSettings() throws PostgresException, InterruptedException {
+        saved.putAll(Json.object(database.read("patroni.dynamic.json")).orElse(Map.of()));
+        // The file of initdb has the time zone and the locale.
+        parameters.putAll(assignments(database.read("postgresql.base.conf")));
+        parameters.keySet().removeIf(name -> !name.matches("(log_)?timezone|datestyle|default_text_search_config"));
+        parameters.putAll(new DynamicConfig(new DynamicConfig(saved).section("postgresql")).section("parameters"));
+        parameters.keySet().removeIf(name -> NOT_KEPT.matcher(name.toLowerCase(Locale.ROOT))
+                .matches());
+        saved.keySet().retainAll(Set.of("maximum_lag_on_failover", "ignore_slots", PoolerSettings.KEY));
+        List<String> altered = assignments(database.read("postgresql.auto.conf")).keySet().stream()
+                .filter(name -> !name.matches("archive_mode|restore_command|recovery_.*"))
+                .toList();
+        if (!altered.isEmpty()) {
+            System.out.println(Terminal.harmless("What ALTER SYSTEM had set is not restored: "
+                    + String.join(", ", altered) + ". Set it with 'regentctl edit-config'."));
+        }
+    }
+
+    private static Map<String, String> assignments(String file) {
+        Map<String, String> found = new TreeMap<>();
+        Pattern.compile("(?m)^([\\w.]+) = '([^'\n]*)'")
+                .matcher(file)
+                .results()
+                .forEach(line -> found.put(line.group(1), line.group(2)));
+        return found;
+    }
+
+    /** The agent keeps a copy of the file in the data directory if its own is elsewhere. */
+    private List<String> rules(String name) throws PostgresException, InterruptedException {
+        String own = database.read(name + ".conf.backup");
+        return (own.isEmpty() ? database.read(name + ".conf") : own)
+                .lines()
+                .map(String::strip)
+                .filter(line -> !line.isEmpty() && !line.startsWith("#"))
+                .toList();
+    }
+
+    private static PgConfig.Credentials credentials(ClusterSettings.User user) {
+        return new PgConfig.Credentials(user.name(), Optional.of(user.verifier()), Map.of());
+    }
+
+    boolean hadPooler() {
+        return PoolerSettings.of(new DynamicConfig(saved)).enabled();
+    }
+
+    /** Returns the lost cluster's dynamic configuration, with the sizes that suit the new machines. */
+    Map<String, Object> shared(Map<String, Object> ofNewCluster, boolean pooler) {
+        ofNewCluster.forEach((name, value) -> {
+            if (SIZES.contains(name) || name.startsWith("archive_")) {
+                parameters.put(name, value);
+            }
+        });
+        postgresql.put("parameters", parameters);
+        Map<String, Object> shared = new TreeMap<>(saved);
+        shared.put("postgresql", postgresql);
+        shared.keySet().removeIf(key -> !pooler && key.equals(PoolerSettings.KEY));
+        return shared;
+    }
+
+    synchronized void install(Path dataDir) throws PostgresException, InterruptedException {
+        database.install(dataDir);
+        database.remove();
+    }
+
+    String advice() {
+        return "BACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
+                + options.location.orElseThrow() + "' with its options.";
+    }
+}
