@@ -26,6 +26,7 @@ import org.pgregent.config.schema.Problem;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Ownership;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.process.VersionedBinDir;
 
 /** Checks a configuration against this host's ports, paths and programs. Most findings do not block startup. */
 public final class HostCheck {
@@ -170,8 +171,13 @@ public final class HostCheck {
 
     private void checkPrograms() {
         String binDir = text("postgresql.bin_dir").orElse("");
-        Optional<Path> directory =
+        Optional<Path> configured =
                 Optional.of(binDir).filter(text -> !text.isEmpty()).flatMap(HostCheck::path);
+        Optional<Path> directory = text("postgresql.data_dir")
+                .flatMap(HostCheck::path)
+                .flatMap(data -> VersionedBinDir.forData(
+                        configured, text("postgresql.bin_dir_template"), data, Optional.empty()))
+                .or(() -> configured);
         if (!document.values().containsKey("postgresql")) {
             return;
         }

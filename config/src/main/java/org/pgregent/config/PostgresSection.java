@@ -76,7 +76,8 @@ final class PostgresSection {
                     section.path("bin_dir"),
                     programs,
                     pgpass(stateDir),
-                    section.textOrDefault("config_base_name"));
+                    section.textOrDefault("config_base_name"),
+                    section.text("bin_dir_template"));
             return Optional.of(new PgConfig(
                     scope,
                     name,

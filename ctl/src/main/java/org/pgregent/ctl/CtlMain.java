@@ -77,6 +77,7 @@ public final class CtlMain {
             "pooler",
             "backup",
             "restore",
+            "upgrade",
             "remove",
             "remove-node",
             "demote-cluster",
@@ -206,6 +207,7 @@ public final class CtlMain {
             case "pooler" -> new PoolerCommand();
             case "backup" -> new BackupCommand();
             case "restore" -> new RestoreCommand();
+            case "upgrade" -> new UpgradeCommand();
             case "explain" -> new ExplainCommand();
             case "query" -> new QueryCommand();
             case "switchover" -> new SwitchoverCommand();

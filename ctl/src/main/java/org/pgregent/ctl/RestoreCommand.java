@@ -33,7 +33,8 @@ final class RestoreCommand extends CtlCommand {
     @Option(
             names = "--to",
             paramLabel = "TIME",
-            description = "A time just before the mistake; local time unless a zone is given.")
+            description =
+                    "A time just before the mistake; local time unless a zone is given. 'latest' is the end of the archive.")
     private Optional<String> to = Optional.empty();
 
     @Option(names = "--discard", description = "Cancel a running restore or drill, and remove the copy.")
@@ -95,10 +96,13 @@ final class RestoreCommand extends CtlCommand {
     }
 
     private void restore(BackupAgent agent) throws CtlException {
-        Instant time = ScheduleParser.parse(to.get(), terminal())
-                .map(given -> given.local().toInstant(given.zone().orElseThrow()))
-                .orElseGet(Instant::now);
-        agent.run("restore", Map.of("to", time.toString()));
+        String time = to.get().equals("latest")
+                ? "latest"
+                : ScheduleParser.parse(to.get(), terminal())
+                        .map(given -> given.local().toInstant(given.zone().orElseThrow()))
+                        .orElseGet(Instant::now)
+                        .toString();
+        agent.run("restore", Map.of("to", time));
     }
 
     private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
@@ -133,7 +137,9 @@ final class RestoreCommand extends CtlCommand {
         dialog.follow(key);
         terminal()
                 .println(
-                        "The cluster runs on the restored data, and takes a new backup. When you no longer need the former data, run 'regentctl restore --discard-former'.");
+                        "The cluster runs on the restored data. When you no longer need the former data, run 'regentctl restore --discard-former'.");
+        terminal().println("New commits can be restored only from the next backup on.");
+        BackupAgent.leader(this, lastKnownState(name)).run("backup", Map.of());
     }
 
     private void explain(ClusterState state, BackupAgent agent) throws CtlException {

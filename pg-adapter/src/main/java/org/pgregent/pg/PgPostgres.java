@@ -43,6 +43,7 @@ import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.generation.GenerationSteps;
 import org.pgregent.pg.generation.PgGenerations;
+import org.pgregent.pg.generation.Upgrade;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
@@ -57,7 +58,9 @@ import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
+import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.process.VersionedBinDir;
 import org.pgregent.pg.replication.HistoryArchiver;
 import org.pgregent.pg.replication.SkippedTimelines;
 import org.pgregent.pg.replication.Slots;
@@ -106,6 +109,11 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
 
+    private volatile PgConfig.Directories directories;
+
+    /** The last view before pg_upgrade began. Its servers accept no clients, so the agent must leave them alone. */
+    private volatile Optional<PostgresView> frozen = Optional.empty();
+
     /** The generation that the next clone will have. */
     private volatile Optional<Generation> cloned = Optional.empty();
 
@@ -119,8 +127,14 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                             + DataDirectory.reason(e),
                     e);
         }
-        this.programs =
-                new Programs(config.directories().binDir(), config.directories().binNames());
+        this.directories = config.directories();
+        this.programs = new Programs(
+                () -> VersionedBinDir.forData(
+                        directories.binDir(),
+                        directories.binDirTemplate(),
+                        config.dataDir(),
+                        cloned.map(Generation::version)),
+                config.directories().binNames());
         this.passwords = new PgPass(config.directories(), config.authentication());
         this.connections = new Connections(config, passwords);
         this.dataDirectory =
@@ -223,6 +237,12 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             }
 
             @Override
+            public void leaveAlone(boolean alone) {
+                controlData.clearCache();
+                frozen = alone ? Optional.of(observe(Duration.ofSeconds(10))) : Optional.empty();
+            }
+
+            @Override
             public void replaced() throws PostgresException, IOException {
                 if (Files.exists(config.dataDir())) {
                     dataDirectory.markComplete();
@@ -232,11 +252,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 files.forgetStandbyNames();
             }
         };
+        Upgrade upgrade = new Upgrade(files, programs, sql, connections, dataDirectory.orphanProcesses());
         return new PgGenerations(
-                config,
-                new GenerationSteps(files, programs, connections, own, backups.restores(), members),
-                next -> cloned = Optional.of(next),
-                waker);
+                config, new GenerationSteps(upgrade, own, backups.restores(), members), next -> cloned = next, waker);
     }
 
     public ParameterCheck parameterCheck() {
@@ -245,6 +263,13 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public PostgresView observe(Duration timeout) {
+        return frozen.orElseGet(() -> {
+            PostgresView view = observeNow(timeout);
+            return frozen.orElse(view);
+        });
+    }
+
+    private PostgresView observeNow(Duration timeout) {
         process.log().truncateIfLarge();
         PostgresView view = observer.observe(server.applied(), catchUpPending, Deadline.in(timeout));
         crashRecovery.recordRole(name, view);
@@ -265,7 +290,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
      * bin_dir. The caller must ensure that all other settings in {@code changed} keep their current values.
      */
     public void reconfigure(PgConfig changed) {
-        programs.setBinDir(changed.directories().binDir());
+        directories = changed.directories();
         boolean connectionChanged = connections.reconfigure(changed);
         if (files.reconfigure(changed) || connectionChanged) {
             probe.settingsChanged();
@@ -452,6 +477,15 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         process.removeStalePidFile(deadline);
         catchUpPending.set(settings.synchronous().isPresent());
         replicas.run(settings, source, deadline);
+        controlData.clearCache();
+        Optional<Generation> wanted = cloned;
+        if (wanted.isPresent()
+                && (PgVersions.ofDataDirectory(config.dataDir()) != wanted.get().version()
+                        || !wanted.get().contains(controlData.read(deadline)))) {
+            LOG.warn("The clone is from before the last restore or upgrade, so the source is copied instead");
+            dataDirectory.remove();
+            replicas.run(settings.withReplicaMethods(List.of()), source, deadline);
+        }
         files.makeStandby();
         dataDirectory.markComplete();
         // The clone is already marked complete: if the next two steps fail, the server's start repeats them.

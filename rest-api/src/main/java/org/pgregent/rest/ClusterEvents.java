@@ -26,6 +26,9 @@ final class ClusterEvents {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("members", members);
         json.put("draining", draining);
+        if (draining && cluster.change().isUnderWay()) {
+            json.put("pause_seconds", cluster.change().pause().toSeconds());
+        }
         cluster.drain()
                 .filter(key -> draining)
                 .ifPresent(key ->

@@ -2,18 +2,24 @@ package org.pgregent.rest;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
@@ -39,6 +45,9 @@ public record GenerationApi(
             return switch (String.valueOf(request.get("action"))) {
                 case "status" -> status(read());
                 case "restore" -> restore(read(), request);
+                case "upgrade" -> upgrade(read(), request);
+                case "back" -> back(read(), request);
+                case "finish" -> finish(read());
                 case "cancel" -> cancel(read());
                 case "discard-former" -> discardFormer(read(), request);
                 default -> node.handle(request);
@@ -56,7 +65,13 @@ public record GenerationApi(
         Map<String, Object> members = new TreeMap<>();
         cluster.members().forEach(member -> member.generation()
                 .ifPresent(view -> members.put(member.name().value(), view.fields())));
-        return Map.of("key", cluster.change().fields(), "members", members);
+        return Map.of(
+                "key",
+                cluster.change().fields(),
+                "members",
+                members,
+                "position",
+                cluster.optime().orElse(Lsn.ZERO).bytes());
     }
 
     /**
@@ -69,6 +84,58 @@ public record GenerationApi(
                 number(request, "highest_timeline"),
                 board.last().orElseThrow().decision().memory().dcs().highestTimeline());
         return write(cluster, requesting(Kind.RESTORE, cluster, request).with(Field.TIMELINE, highest + 2));
+    }
+
+    private Map<String, Object> upgrade(ClusterView cluster, Map<String, ?> request)
+            throws PostgresException, DcsException {
+        GenerationKey key =
+                requesting(Kind.UPGRADE, cluster, request).with(Field.HOLD, Objects.toString(request.get("hold"), ""));
+        require(key.names(Field.COORDINATOR, me), me + " is no longer the primary: repeat this command");
+        Settings settings = board.last().orElseThrow().settings();
+        for (NodeName held : key.nodes(Field.HOLD)) {
+            require(
+                    !held.equals(me)
+                            && cluster.member(held)
+                                    .filter(member -> !member.tags().noFailover())
+                                    .isPresent(),
+                    held + " is not a standby that may be promoted: name another with --hold");
+            require(
+                    settings.useSlots(),
+                    "without postgresql.use_slots, nothing retains the WAL for a held standby: add --no-hold");
+            require(
+                    !settings.sync().strict()
+                            || cluster.members().stream()
+                                    .anyMatch(other -> !Set.of(me, held).contains(other.name())
+                                            && !other.tags().noSync()),
+                    "with synchronous_mode_strict, commits would wait for the held standby: add --no-hold");
+        }
+        return write(
+                cluster,
+                key.with(Field.VERSION, number(request, "version"))
+                        .with(Field.PAUSE_SECONDS, number(request, "pause_seconds"))
+                        .with(Field.HOLD_BYTES, number(request, "hold_mb") << 20)
+                        .with(Field.HOLD_SECONDS, number(request, "hold_seconds"))
+                        .with(
+                                Field.LOST_SLOTS,
+                                request.get("lost_slots") instanceof List<?> slots ? slots : List.of()));
+    }
+
+    private Map<String, Object> back(ClusterView cluster, Map<String, ?> request)
+            throws PostgresException, DcsException, InterruptedException {
+        require(cluster.change().names(Field.HELD, me), me + " no longer has the former version");
+        GenerationKey key = requesting(Kind.BACK, cluster, request).with(Field.MEMBERS, me);
+        Generation own = node.describeOwnData(key.change());
+        require(
+                key.generation().filter(now -> now.version() > own.version()).isPresent(),
+                me + " no longer has the former version");
+        return write(cluster, key.with(Field.RETURN_TO, own));
+    }
+
+    private Map<String, Object> finish(ClusterView cluster) throws PostgresException, DcsException {
+        require(
+                !cluster.change().isUndecided(),
+                "the " + cluster.change().kind().description() + " is still running");
+        return write(cluster, cluster.change().with(Field.HELD, ""));
     }
 
     private GenerationKey requesting(Kind kind, ClusterView cluster, Map<String, ?> request) throws PostgresException {

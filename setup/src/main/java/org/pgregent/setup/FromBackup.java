@@ -8,11 +8,13 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.pgregent.config.schema.Secrets;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.port.PostgresException;
@@ -23,12 +25,13 @@ import org.pgregent.ctl.console.Terminal;
 import org.pgregent.pg.backup.BackupCatalog;
 import org.pgregent.pg.backup.RebuiltDatabase;
 import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.copy.Users;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** The part of {@code regent init} that restores a lost cluster's database. Until {@link #install}, an exit of the process removes it all. */
+/** The part of {@code regent init} that restores a lost cluster's database. An exit of the process removes the repository's keys. */
 final class FromBackup {
     /** These would make a copy write to the original's archive, or depend on the lost machines. */
     private static final Pattern NOT_KEPT = Pattern.compile(
@@ -57,6 +60,13 @@ final class FromBackup {
                 description = "With --from-backup: go on even if the recovery ends before the archive does.")
         boolean acceptGap;
 
+        @Option(
+                names = "--set",
+                paramLabel = "LABEL",
+                description =
+                        "With --from-backup: the backup to begin with, if the latest is damaged or on an abandoned timeline.")
+        Optional<String> label = Optional.empty();
+
         @Mixin
         RepositoryOptions repository = new RepositoryOptions();
     }
@@ -74,7 +84,8 @@ final class FromBackup {
             throws IOException, CtlException, PostgresException, InterruptedException {
         Terminal terminal = Terminal.ofProcess();
         this.options = options;
-        this.time = ScheduleParser.parse(options.to.orElse(""), terminal)
+        this.time = ScheduleParser.parse(
+                        options.to.filter(given -> !given.equals("latest")).orElse(""), terminal)
                 .map(given -> given.local().toInstant(given.zone().orElseThrow()));
         this.database = new RebuiltDatabase(
                 Stream.concat(Stream.of("env", "-C", "/"), SetupCommand.postgres().prefix(List.of()).stream())
@@ -99,7 +110,9 @@ final class FromBackup {
     private synchronized void remove() {
         try {
             ProcessHandle.current().descendants().forEach(ProcessHandle::destroyForcibly);
-            database.remove();
+            if (database.remove()) {
+                System.err.println("The restored database stays in " + database.work() + ", for the next attempt.");
+            }
         } catch (PostgresException | InterruptedException e) {
             System.err.println("Delete " + database.work() + ", which has the repository's keys: " + e.getMessage());
         }
@@ -114,13 +127,20 @@ final class FromBackup {
             throws PostgresException, IOException, InterruptedException {
         ClusterSettings settings = ClusterSettings.generate(scope.orElse(catalog.stanza()), version(), false);
         Set<String> shown = new HashSet<>();
-        database.restore(catalog, time, line -> {
-            if (shown.add(line.replaceFirst("\\d %$", ""))) {
-                System.out.println(Terminal.harmless(line));
-            }
-        });
+        System.out.println(Terminal.harmless("The repository has the backups "
+                + catalog.backups().stream().map(BackupCatalog.Backup::label).toList() + "."));
+        database.restore(
+                catalog.keeping(
+                        backup -> options.label.map(backup.label()::equals).orElse(true)),
+                time,
+                time.isEmpty() && !options.acceptGap,
+                line -> {
+                    if (shown.add(line.replaceFirst("\\d %$", ""))) {
+                        System.out.println(Terminal.harmless(line));
+                    }
+                });
         readSettings();
-        List<String> rules = rules("pg_hba");
+        List<String> rules = safe(rules("hba"));
         // Applications may use the roles of a cluster that 'regent init' has not created, so their passwords stay.
         if (!rules.containsAll(NodeFiles.agentRules(settings))) {
             settings = ClusterSettings.generate(settings.scope(), version(), true);
@@ -130,14 +150,26 @@ final class FromBackup {
                 Stream.concat(NodeFiles.agentRules(settings).stream(), rules.stream())
                         .distinct()
                         .toList());
-        postgresql.put("pg_ident", rules("pg_ident"));
+        postgresql.put("pg_ident", rules("ident"));
         PgConfig.Credentials superuser = credentials(settings.superuser());
         List<String> statements = new ArrayList<>(Users.afterRestore(
                 new PgConfig.Authentication(superuser, credentials(settings.replication()), superuser)));
         statements.add("SELECT '" + SUBSCRIBES + "' FROM pg_subscription WHERE subenabled LIMIT 1");
         System.out.println("Replaying WAL up to " + time.map(Instant::toString).orElse("the end of the archive"));
-        if (database.recover(catalog, time.isEmpty() && !options.acceptGap, bin, statements).stream()
-                .anyMatch(line -> line.contains(SUBSCRIBES))) {
+        statements.add(
+                "SELECT string_agg(rolname, ', ') AS privileged FROM pg_authid WHERE (rolsuper OR rolreplication) AND rolpassword IS NOT NULL AND rolname NOT IN ('%s', '%s')"
+                        .formatted(
+                                settings.superuser().name(),
+                                settings.replication().name()));
+        String output =
+                String.join("\n", database.recover(catalog, time.isEmpty() && !options.acceptGap, bin, statements));
+        Pattern.compile("privileged = \"(.*)\"")
+                .matcher(output)
+                .results()
+                .forEach(roles -> System.out.println(Terminal.harmless(
+                        "These privileged roles KEEP THEIR PASSWORDS, which the lost machines may have had: "
+                                + roles.group(1) + ".")));
+        if (output.contains(SUBSCRIBES)) {
             parameters.put("max_logical_replication_workers", 0);
             System.out.println(
                     "Subscriptions stay off, because a copy would take changes away from the original. To run them, raise max_logical_replication_workers.");
@@ -173,9 +205,17 @@ final class FromBackup {
     }
 
     /** The agent keeps a copy of the file in the data directory if its own is elsewhere. */
-    private List<String> rules(String name) throws PostgresException, InterruptedException {
-        String own = database.read(name + ".conf.backup");
-        return (own.isEmpty() ? database.read(name + ".conf") : own)
+    private List<String> rules(String kind) throws PostgresException, InterruptedException {
+        String name = "pg_" + kind + ".conf";
+        Map<String, String> used = assignments(database.read("postgresql.conf.backup"));
+        Path file = Path.of(used.getOrDefault(kind + "_file", name));
+        Path other = Path.of(used.getOrDefault(kind.equals("hba") ? "ident_file" : "hba_file", name));
+        if (!file.endsWith(name) || !Objects.equals(file.getParent(), other.getParent())) {
+            System.out.println(Terminal.harmless(
+                    "The backup may lack " + file + ": set postgresql.pg_" + kind + " with 'regentctl edit-config'."));
+            return kind.equals("hba") ? List.of("local all postgres peer") : List.of();
+        }
+        return database.read(database.read("postgresql.conf").startsWith(ConfFile.HEADER) ? name : name + ".backup")
                 .lines()
                 .map(String::strip)
                 .filter(line -> !line.isEmpty() && !line.startsWith("#"))
@@ -212,5 +252,19 @@ final class FromBackup {
     String advice() {
         return "BACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
                 + options.location.orElseThrow() + "' with its options.";
+    }
+
+    /** Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one here. */
+    static List<String> safe(List<String> rules) {
+        List<String> kept = rules.stream()
+                .filter(rule ->
+                        Secrets.shown("pg_hba.conf", rule).equals(rule) && !rule.matches("host.*\\s\"?trust\\b.*"))
+                .toList();
+        if (kept.size() < rules.size()) {
+            System.out.println(
+                    (rules.size() - kept.size())
+                            + " rules of pg_hba.conf are left out, because they contain a secret, or admit hosts without a password.");
+        }
+        return kept;
     }
 }

@@ -6,9 +6,11 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
+import org.pgregent.pg.process.VersionedBinDir;
 
 /** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
 final class LocalServer {
@@ -26,7 +28,13 @@ final class LocalServer {
 
     LocalServer(ClientConfig config) throws SetupException {
         this.dataDir = SetupCommand.text(config, "postgresql.data_dir");
-        this.binDir = config.text("postgresql.bin_dir").orElse("");
+        this.binDir = VersionedBinDir.forData(
+                        config.text("postgresql.bin_dir").map(Path::of),
+                        config.text("postgresql.bin_dir_template"),
+                        Path.of(dataDir),
+                        Optional.empty())
+                .map(Path::toString)
+                .orElse("");
     }
 
     boolean isRunning() throws IOException, InterruptedException {

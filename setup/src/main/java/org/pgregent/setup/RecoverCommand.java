@@ -54,6 +54,14 @@ public final class RecoverCommand extends SetupCommand {
             throw new SetupException(
                     name + " has no database: run this command on a node that has, or use 'regent init --from-backup'");
         }
+        if (config.flag("tags.nofailover")
+                || config.text("tags.failover_priority")
+                        .filter(value -> value.matches("0|-.*"))
+                        .isPresent()) {
+            throw new SetupException(
+                    "the tags of " + name
+                            + " forbid its promotion: remove nofailover and failover_priority from its file, and repeat this command");
+        }
         ServerList servers = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
         ServerList.Server own = servers.find(name)
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE));

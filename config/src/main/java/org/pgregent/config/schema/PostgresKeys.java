@@ -55,6 +55,11 @@ public final class PostgresKeys {
                 text("postgresql.data_dir", "PostgreSQL data directory")
                         .required()
                         .env(),
+                text(
+                                "postgresql.bin_dir_template",
+                                "directory of another major version's executables, with {major_version} for its number")
+                        .defaultDescription("bin_dir, with that number in place of its own")
+                        .reloads(),
                 text("postgresql.config_dir", "directory of postgresql.conf, pg_hba.conf and pg_ident.conf")
                         .defaultDescription("data_dir")
                         .env(),

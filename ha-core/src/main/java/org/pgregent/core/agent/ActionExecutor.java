@@ -14,7 +14,9 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.StatusView;
+import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.Peers;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.Dcs;
@@ -48,6 +50,7 @@ final class ActionExecutor {
     private final FailsafeKeeper failsafe;
     private final PostgresTasks postgresTasks;
     private final PendingRequests requests;
+    private final Generations generations;
     private final GenerationWriter generation;
     private Optional<String> claim = Optional.empty();
     private Optional<ExitStatus> exitStatus = Optional.empty();
@@ -61,7 +64,9 @@ final class ActionExecutor {
             PeerKeeper peers,
             FailsafeKeeper failsafe,
             PostgresTasks postgresTasks,
-            PendingRequests requests) {
+            PendingRequests requests,
+            Generations generations) {
+        this.generations = generations;
         this.local = local;
         this.dcs = dcs;
         this.layout = layout;
@@ -142,7 +147,7 @@ final class ActionExecutor {
         } else if (action instanceof Action.ResetKeys reset) {
             return isLeaseStillValid() && generation.reset(reset, c);
         } else if (action instanceof Action.BeginStep begin) {
-            postgresTasks.begin(begin, c.cluster());
+            generations.begin(begin.step(), begin.change(), c.cluster());
             return true;
         } else if (action instanceof Action.ClearFailover clear) {
             LOG.info("Cleaning up failover key");
@@ -205,12 +210,11 @@ final class ActionExecutor {
                 LOG.warn("Not making PostgreSQL writable: this node has accepted another primary in failsafe mode");
                 return false;
             }
+            if (task.kind() == TaskKind.CLONE || task.kind() == TaskKind.REINITIALIZE) {
+                generations.beforeClone(c.cluster().generation());
+            }
             postgresTasks.start(
-                    task,
-                    c.settings(),
-                    c.settings().postgresIn(c.cluster(), c.node()),
-                    c.cluster().generation(),
-                    guard::acknowledged);
+                    task, c.settings(), c.settings().postgresIn(c.cluster(), c.node()), guard::acknowledged);
             if (task instanceof Action.Reinitialize reinit) {
                 requests.answer(reinit.requestId(), new PendingRequests.Answer(true, "reinitialize started"));
             }

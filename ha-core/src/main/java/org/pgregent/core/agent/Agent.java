@@ -114,8 +114,7 @@ public final class Agent implements AutoCloseable {
                 ports.dcs(), layout, ports.clock(), new MemberFields(() -> this.local.addresses(), OWN_VERSION));
         this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
         this.requests = new PendingRequests(ports.waker());
-        PostgresTasks work = new PostgresTasks(
-                ports.postgres(), ports.generations(), ports.scripts(), tasks, lease, ports.clock(), check);
+        PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
         this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base());
         this.evidence = new EvidenceKeeper(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
@@ -132,7 +131,8 @@ public final class Agent implements AutoCloseable {
                 requests,
                 membershipRecord);
         this.guard = new GuardKeeper(ports.guard(), lease, failsafe);
-        this.executor = new ActionExecutor(local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests);
+        this.executor = new ActionExecutor(
+                local, ports.dcs(), layout, guard, lease, peers, failsafe, work, requests, ports.generations());
         // Until this node has joined a standby cluster, the configuration saved in its data directory is the source's,
         // which would make this node a second primary.
         boolean isCopyOfSource = local.bootstrapConfig()

@@ -6,18 +6,14 @@ import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.pgregent.core.decide.Action;
-import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.SlotPlan;
-import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.port.Clock;
-import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
@@ -48,7 +44,6 @@ final class PostgresTasks {
     private static final Duration STANDBY_NAMES_TIMEOUT = Duration.ofSeconds(2);
 
     private final Postgres postgres;
-    private final Generations generations;
     private final Scripts scripts;
     private final TaskRunner runner;
     private final LeaseKeeper lease;
@@ -58,14 +53,12 @@ final class PostgresTasks {
 
     PostgresTasks(
             Postgres postgres,
-            Generations generations,
             Scripts scripts,
             TaskRunner runner,
             LeaseKeeper lease,
             Clock clock,
             LastMomentCheck check) {
         this.postgres = postgres;
-        this.generations = generations;
         this.scripts = scripts;
         this.runner = runner;
         this.lease = lease;
@@ -94,27 +87,8 @@ final class PostgresTasks {
         postgres.syncSlots(plan, timeout);
     }
 
-    void start(
-            Action.Task task,
-            Settings settings,
-            PostgresSettings pg,
-            Optional<Generation> generation,
-            Supplier<GuardView> guard) {
-        TaskRunner.Body body = body(task, settings, pg, guard);
-        boolean clones = task.kind() == TaskKind.CLONE || task.kind() == TaskKind.REINITIALIZE;
-        runner.start(
-                task.kind(),
-                clones && generation.isPresent()
-                        ? work(() -> {
-                            generations.beforeClone(generation.get());
-                            body.run();
-                            generations.afterClone(generation.get());
-                        })
-                        : body);
-    }
-
-    void begin(Action.BeginStep action, ClusterView cluster) {
-        generations.begin(action.step(), action.change(), cluster);
+    void start(Action.Task task, Settings settings, PostgresSettings pg, Supplier<GuardView> guard) {
+        runner.start(task.kind(), body(task, settings, pg, guard));
     }
 
     private interface Work {

@@ -21,6 +21,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncView;
+import org.pgregent.core.race.FormerPrimary;
 
 /** Decides whether a change of generation is committed or aborted, and what this node's data then is. See ADR 24. */
 public record GenerationPlanner(Situation s) {
@@ -120,7 +121,13 @@ public record GenerationPlanner(Situation s) {
     public Optional<GenerationKey> commit() {
         GenerationKey key = key();
         List<NodeName> holders = holders();
-        boolean stopped = s.iLead()
+        // Without a leader, the source commits when an election could. Whoever acquires the key later finds this stage,
+        // and stays stopped.
+        boolean leaderless = s.nobodyLeads()
+                && iAm(Field.SOURCE)
+                && FormerPrimary.checkDcsDataLoss(s).isEmpty()
+                && s.node().failsafe().acceptances().isEmpty();
+        boolean stopped = (s.iLead() || leaderless)
                 && s.postgres().isStopped()
                 && !s.busy()
                 && s.cluster().members().stream()

@@ -109,11 +109,12 @@ public record GenerationKey(SortedMap<String, String> fields) {
         return text(field).matches("\\d{1,18}") ? Long.parseLong(text(field)) : 0;
     }
 
+    public List<String> list(Field field) {
+        return List.of(text(field).split("/"));
+    }
+
     public List<NodeName> nodes(Field field) {
-        return Stream.of(text(field).split("/"))
-                .filter(NodeName::isValid)
-                .map(NodeName::new)
-                .toList();
+        return list(field).stream().filter(NodeName::isValid).map(NodeName::new).toList();
     }
 
     public boolean names(Field field, NodeName node) {
@@ -188,5 +189,15 @@ public record GenerationKey(SortedMap<String, String> fields) {
     @Override
     public String toString() {
         return fields.toString();
+    }
+
+    /** Returns the value of {@link Field#CHECKPOINT} for a stopped server. */
+    public static String checkpointOf(PostgresView.Control control) {
+        return control.checkpoint() + " on timeline " + control.latestTimeline() + " of system " + control.systemId();
+    }
+
+    public Lsn checkpoint() {
+        String lsn = text(Field.CHECKPOINT).split(" ", 2)[0];
+        return lsn.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}") ? Lsn.parse(lsn) : Lsn.ZERO;
     }
 }

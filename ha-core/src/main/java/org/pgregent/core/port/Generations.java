@@ -1,5 +1,6 @@
 package org.pgregent.core.port;
 
+import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationView;
@@ -12,9 +13,6 @@ public interface Generations {
     /** Cancels the running step and starts this one, whose end wakes the HA loop. It does not block, and delays the repetition of a failed step. */
     void begin(GenerationView.Step step, long change, ClusterView cluster);
 
-    /** Selects the programs with which an empty data directory is cloned. */
-    void beforeClone(Generation generation);
-
-    /** Records the generation in a new clone, which may come from a backup of an earlier one. */
-    void afterClone(Generation generation) throws PostgresException;
+    /** Selects the programs for the next clone, and keeps it from using a backup of an earlier generation. */
+    void beforeClone(Optional<Generation> generation);
 }

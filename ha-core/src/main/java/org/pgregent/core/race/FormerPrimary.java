@@ -145,7 +145,7 @@ public final class FormerPrimary {
      * Delays the election after the DCS has lost its data, including the name of the leader. That leader may accept
      * writes until its lease would have expired, and its agent may no longer be running to report this.
      */
-    static Optional<String> checkDcsDataLoss(Situation s) {
+    public static Optional<String> checkDcsDataLoss(Situation s) {
         boolean isNewStandbyCluster =
                 s.inStandbyCluster() && s.memory().dcs().lastLeader().isEmpty();
         if (!s.cluster().mayHaveLostData() || isNewStandbyCluster) {

@@ -16,8 +16,6 @@ import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
-import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.stop.Phase;
@@ -87,7 +85,13 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         } else if (!plan.allPrepared()) {
             return takeBack();
         } else if (key.nodes(Field.COORDINATOR).isEmpty()) {
-            return plan.iAm(Field.SOURCE) ? enter(key, Stage.CONVERTING, "stopping all servers") : Optional.empty();
+            if (s.iLead() && s.postgres().runsAsPrimary()) {
+                return write(
+                        key.with(Field.COORDINATOR, s.me()), "a primary is running now, whose clients must be drained");
+            }
+            return plan.iAm(Field.SOURCE) && !s.leaderIsUp()
+                    ? enter(key, Stage.CONVERTING, "stopping all servers")
+                    : Optional.empty();
         }
         boolean isFree =
                 s.plannedStop().isEmpty() && s.memory().restart().underWay().isEmpty() && !s.busy();
@@ -101,7 +105,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> stopPrimary() {
-        Optional<Lsn> checkpoint = Successor.cleanShutdown(s).map(PostgresView.Control::checkpoint);
+        Optional<String> checkpoint = Successor.cleanShutdown(s).map(GenerationKey::checkpointOf);
         if (ownStop().filter(phase -> !phase.isBefore(Phase.STOP)).isEmpty()) {
             return StopSteps.advance(
                     s,
@@ -127,10 +131,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return key.kind() == Kind.UPGRADE
                         && (checkpoint.isEmpty() || !s.postgres().isStopped())
                 ? abort("the primary did not shut down cleanly")
-                : enter(
-                        key.with(Field.CHECKPOINT, checkpoint.orElse(Lsn.ZERO).bytes()),
-                        Stage.CONVERTING,
-                        "the primary has stopped");
+                : enter(key.with(Field.CHECKPOINT, checkpoint.orElse("")), Stage.CONVERTING, "the primary has stopped");
     }
 
     /** This always decides, so no other rule starts or promotes the former data while a commit may be on its way. */
@@ -144,7 +145,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                 && s.postgres()
                         .wal()
                         .replayed()
-                        .filter(lsn -> lsn.bytes() <= key.number(Field.CHECKPOINT))
+                        .filter(lsn -> !lsn.isAfter(key.checkpoint()))
                         .isPresent()) {
             return await("replaying the primary's shutdown checkpoint");
         }
@@ -152,7 +153,6 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                         upgrades && (plan.iAm(Field.SOURCE) || plan.newData().isPresent())
                                 ? run(Step.CONVERT, key.change(), "converting the data")
                                 : Optional.empty())
-                .or(() -> plan.iAm(Field.SOURCE) ? acquire() : Optional.empty())
                 .or(() -> plan.commit()
                         .flatMap(next ->
                                 write(next, "committing, because the new data is on " + next.nodes(Field.HOLDERS))))
@@ -263,7 +263,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                     "the held standby has reached its limit of time or WAL, and joins the cluster");
         } else if (own.id() < plan.clustersId()
                 && own.work().isEmpty()
-                && s.postgres().role().isPresent()
+                && s.postgres()
+                        .control()
+                        .filter(s.cluster().generation().orElseThrow()::contains)
+                        .isPresent()
                 && !s.busy()) {
             return run(Step.RECORD, plan.clustersId(), "recording the generation in the data directory");
         }

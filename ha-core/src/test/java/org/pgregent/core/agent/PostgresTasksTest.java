@@ -59,13 +59,12 @@ class PostgresTasksTest {
                     throw new PostgresException("the disk is full");
                 });
         TaskRunner runner = new TaskRunner(TASKS, CLOCK, () -> {});
-        PostgresTasks work = new PostgresTasks(full, null, null, runner, null, CLOCK, null);
+        PostgresTasks work = new PostgresTasks(full, null, runner, null, CLOCK, null);
 
         work.start(
                 new Action.Clone(Optional.empty(), "from leader 'n2'"),
                 Settings.from(new DynamicConfig(Map.of()), Settings.CONTRACT_SHORTEST_TTL),
                 PostgresSettings.NONE,
-                Optional.empty(),
                 () -> null);
 
         assertThat(runner.view().orElseThrow().failure())
@@ -115,12 +114,11 @@ class PostgresTasksTest {
         Map<String, Object> postgresql = Map.of("create_replica_methods", List.of("restore"), "restore", method);
         Settings settings =
                 Settings.from(new DynamicConfig(Map.of("postgresql", postgresql)), Settings.CONTRACT_SHORTEST_TTL);
-        new PostgresTasks(postgres, null, scripts, runner, null, CLOCK, null)
+        new PostgresTasks(postgres, scripts, runner, null, CLOCK, null)
                 .start(
                         new Action.Reinitialize(new Upstream(new NodeName("n2"), "n2", 5432, "postgres"), false, 1),
                         settings,
                         settings.postgres(),
-                        Optional.empty(),
                         () -> null);
         return runner;
     }

@@ -70,8 +70,8 @@ final class GenerationChanges {
     void begin() {
         enabled = true;
         cluster.scheduler().after(cluster.random().nextLong(60 * SECOND), () -> {
-            if (cluster.faults().isOn() && !key.isUnderWay()) {
-                cluster.primary().ifPresent(this::request);
+            if (cluster.faults().isOn() && cluster.ledger().hadLeader() && !key.isUnderWay()) {
+                request(cluster.primary().orElse(cluster.nodes().get(0)));
             }
             begin();
         });
@@ -89,14 +89,20 @@ final class GenerationChanges {
                 || held.filter(node -> node.postgres().wal == null).isPresent()) {
             return;
         }
-        Kind kind = held.isPresent() ? Kind.BACK : cluster.random().nextBoolean() ? Kind.RESTORE : Kind.UPGRADE;
+        Kind kind = held.isPresent()
+                ? Kind.BACK
+                : cluster.primary().isEmpty() || cluster.random().nextBoolean() ? Kind.RESTORE : Kind.UPGRADE;
         NodeName any = members.get(cluster.random().nextInt(members.size()));
         GenerationKey next = key.requesting(kind, Instant.EPOCH)
                 .with(Field.MEMBERS, members)
                 .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
                 .with(
                         Field.COORDINATOR,
-                        kind != Kind.UPGRADE && cluster.random().nextInt(4) == 0 ? "" : primary.name());
+                        cluster.primary().isEmpty()
+                                        || kind != Kind.UPGRADE
+                                                && cluster.random().nextInt(4) == 0
+                                ? ""
+                                : primary.name());
         key = switch (kind) {
             case RESTORE -> next.with(Field.SOURCE, any).with(Field.TIMELINE, cluster.highestTimeline() + 3);
             case UPGRADE ->

@@ -97,10 +97,5 @@ final class SimGenerations implements Generations {
     }
 
     @Override
-    public void beforeClone(Generation generation) {}
-
-    @Override
-    public void afterClone(Generation generation) {
-        pg.generation = Optional.of(generation);
-    }
+    public void beforeClone(Optional<Generation> generation) {}
 }

@@ -15,11 +15,18 @@ import java.util.Set;
  *
  * @param members empty if the agent cannot reach the DCS
  * @param unbalanced the addresses of the members with the tag {@code noloadbalance}
+ * @param pause by how much an upgrade may extend the drain
  * @param pushed whether the report came from an event stream, which also announces drains
  */
-record Report(List<Member> members, Set<String> unbalanced, boolean draining, Duration drainTimeout, boolean pushed) {
+record Report(
+        List<Member> members,
+        Set<String> unbalanced,
+        boolean draining,
+        Duration drainTimeout,
+        Duration pause,
+        boolean pushed) {
 
-    static final Report NONE = new Report(List.of(), Set.of(), false, Duration.ZERO, false);
+    static final Report NONE = new Report(List.of(), Set.of(), false, Duration.ZERO, Duration.ZERO, false);
 
     /** Each member costs a thread. */
     private static final int MEMBERS_MAX = 200;
@@ -59,6 +66,10 @@ record Report(List<Member> members, Set<String> unbalanced, boolean draining, Du
                 unbalanced,
                 "true".equals(cluster.get("draining")),
                 Duration.ofMillis(millis),
+                Duration.ofSeconds(
+                        cluster.get("pause_seconds") instanceof String text && text.matches("\\d{1,5}")
+                                ? Long.parseLong(text)
+                                : 0),
                 pushed);
     }
 

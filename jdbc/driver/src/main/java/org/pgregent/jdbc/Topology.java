@@ -3,6 +3,7 @@ package org.pgregent.jdbc;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -76,7 +77,14 @@ record Topology(Map<URI, Report> reports, Report view, String lastLeader, Option
     }
 
     boolean draining(long now) {
-        return drainStart.isPresent() && now - drainStart.getAsLong() < DRAIN_MAX.toNanos();
+        return drainStart.isPresent()
+                && now - drainStart.getAsLong()
+                        < DRAIN_MAX
+                                .plus(reports.values().stream()
+                                        .map(Report::pause)
+                                        .max(Comparator.naturalOrder())
+                                        .orElse(Duration.ZERO))
+                                .toNanos();
     }
 
     boolean draining() {

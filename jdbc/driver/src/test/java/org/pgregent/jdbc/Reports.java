@@ -29,6 +29,7 @@ final class Reports {
                 Set.of("c:1"),
                 draining,
                 Duration.ofSeconds(2),
+                Duration.ZERO,
                 true);
     }
 }

@@ -82,7 +82,7 @@ class TopologyTest {
     void anAgentThatLosesTheDcsDoesNotEndTheDrain() {
         report(A, draining("a"));
         report(B, draining("a"));
-        report(B, new Report(List.of(), Set.of(), false, Duration.ZERO, true));
+        report(B, new Report(List.of(), Set.of(), false, Duration.ZERO, Duration.ZERO, true));
         report(B, leader("a"));
         assertThat(topology.draining(0)).isTrue();
         report(A, leader("b"));

@@ -21,6 +21,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
@@ -191,8 +192,14 @@ final class ArchiveKeeper implements AutoCloseable {
         String restore = seen.restoreCommand(config.get()).orElse(server.restoreCommand());
         boolean archiverWorks = Files.exists(wal().resolve("archive_status/%08X.history.done"
                 .formatted(seen.postgres().wal().timeline().orElseThrow().number())));
-        List<String> files =
-                inherited(seen.postgres().history(), records.get(BackupRecords.ARCHIVED), server.segmentBytes());
+        Timeline first =
+                seen.cluster().generation().map(now -> now.start().timeline()).orElse(new Timeline(1));
+        List<String> files = inherited(
+                seen.postgres().history().stream()
+                        .filter(line -> !line.timeline().isBefore(first))
+                        .toList(),
+                records.get(BackupRecords.ARCHIVED),
+                server.segmentBytes());
         settled.retainAll(Set.copyOf(files));
         files.removeAll(settled);
         int failed = 0;

@@ -5,13 +5,16 @@ import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 
@@ -43,7 +46,9 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
             }
             return all;
         } catch (IOException e) {
-            throw new PostgresException("'pgbackrest info' did not print JSON", e);
+            throw new PostgresException(
+                    "the repository cannot be read: 'pgbackrest info' did not print JSON, as happens with a wrong passphrase",
+                    e);
         }
     }
 
@@ -85,9 +90,16 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
 
     /** Leaves out the backups whose timeline a failover has left before they ended. Those of earlier generations stay, for their times. */
     BackupCatalog restorableIn(ClusterView cluster) {
-        return keeping(backup -> precedes(backup, cluster)
-                || cluster.historyOf(backup.timeline()).stream()
-                        .noneMatch(line -> line.switchPoint().isBefore(backup.end())));
+        // A later timeline belongs to a copy of this cluster.
+        Optional<Timeline> highest = Stream.concat(
+                        cluster.highestReservedTimeline().stream(),
+                        cluster.leaderMember().flatMap(MemberView::timeline).stream())
+                .max(Comparator.naturalOrder());
+        return keeping(backup ->
+                        highest.filter(own -> own.isBefore(backup.timeline())).isEmpty())
+                .keeping(backup -> precedes(backup, cluster)
+                        || cluster.historyOf(backup.timeline()).stream()
+                                .noneMatch(line -> line.switchPoint().isBefore(backup.end())));
     }
 
     /** Keeps the backups from which a recovery reaches the present. */
@@ -102,7 +114,7 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
                 .isPresent();
     }
 
-    BackupCatalog keeping(Predicate<Backup> wanted) {
+    public BackupCatalog keeping(Predicate<Backup> wanted) {
         return new BackupCatalog(
                 stanza, system, version, backups.stream().filter(wanted).toList(), lastSegment);
     }

@@ -369,7 +369,12 @@ public final class Backups implements AutoCloseable {
         if (seen.filter(Observation::isPrimary).isPresent()) {
             repository.create();
         }
-        boolean hasBackups = !repository.catalog().backups().isEmpty();
+        BackupCatalog catalog = repository.catalog();
+        if (RebuiltDatabase.hasLivingOriginal(files.config().dataDir(), catalog)) {
+            throw new PostgresException(
+                    "this cluster is a copy, and its original still writes to that repository: use another path");
+        }
+        boolean hasBackups = !catalog.backups().isEmpty();
         return sql.runLong(
                 "reading the settings for archiving",
                 Deadline.in(TIMEOUT),

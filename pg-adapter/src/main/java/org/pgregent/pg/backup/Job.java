@@ -10,12 +10,12 @@ import org.pgregent.core.port.PostgresException;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A backup or a restore on a thread of its own. It goes on when the operator's terminal is closed. Thread-safe. */
-final class Job {
+/** A backup, a restore or a rehearsal on a thread of its own. It goes on when the operator's terminal is closed. Thread-safe. */
+public final class Job {
 
     private static final Logger LOG = LoggerFactory.getLogger(Job.class);
 
-    interface Work {
+    public interface Work {
         /** Returns a sentence on the result. */
         String run(Consumer<String> progress) throws PostgresException, IOException, InterruptedException;
     }
@@ -30,15 +30,15 @@ final class Job {
     private volatile State state = new State("", "idle", "");
 
     /** Does nothing if the same work is running, so that a repeated command shows its progress. */
-    synchronized Map<String, Object> start(String name, Work work) throws PostgresException {
+    public synchronized Map<String, Object> start(String name, Work work) throws PostgresException {
         if (!isRunning()) {
             state = new State(name, "running", "Starting");
             thread = Optional.of(new Thread(() -> run(name, work), "backup-job"));
             thread.get().setDaemon(true);
             thread.get().start();
         } else if (!state.name().equals(name)) {
-            throw new PostgresException("the " + state.name() + " is running (" + state.text()
-                    + "): wait for it, or cancel it with 'regentctl restore --discard'");
+            throw new PostgresException("the " + state.name() + " is running (" + state.text() + "): wait for it"
+                    + (state.name().startsWith("restore") ? ", or cancel it with 'regentctl restore --discard'" : ""));
         }
         return toJson();
     }
@@ -63,7 +63,7 @@ final class Job {
         return thread.filter(Thread::isAlive).isPresent();
     }
 
-    synchronized void cancel() {
+    public synchronized void cancel() {
         thread.ifPresent(Thread::interrupt);
     }
 
@@ -87,7 +87,7 @@ final class Job {
                 .map(State::text);
     }
 
-    Map<String, Object> toJson() {
+    public Map<String, Object> toJson() {
         State now = state;
         return Map.of("name", now.name(), "phase", now.phase(), "text", now.text());
     }

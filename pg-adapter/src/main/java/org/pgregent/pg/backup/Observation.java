@@ -14,11 +14,11 @@ import org.pgregent.pg.config.PgConfig;
 /** What the last HA cycle has seen. */
 public record Observation(NodeName me, ClusterView cluster, PostgresView postgres, PostgresSettings settings) {
 
-    Optional<BackupSettings> backup() {
+    public Optional<BackupSettings> backup() {
         return BackupSettings.of(settings.dynamic());
     }
 
-    boolean isPrimary() {
+    public boolean isPrimary() {
         return postgres.isPrimary() && cluster.isLeader(me);
     }
 

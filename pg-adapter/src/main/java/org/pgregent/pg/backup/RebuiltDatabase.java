@@ -1,6 +1,7 @@
 package org.pgregent.pg.backup;
 
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
@@ -11,11 +12,9 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Generation;
-import org.pgregent.core.model.Lsn;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.GenerationFile;
@@ -29,6 +28,9 @@ import org.pgregent.pg.process.Programs;
  * @param work a private directory, which {@link #remove} deletes
  */
 public record RebuiltDatabase(List<String> asOwner, Path work) {
+    /** Names the last file that the archive had at the restore. */
+    private static final String ORIGIN = "pgregent.restored-up-to";
+
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private RecoveryServer server(Optional<Path> bin, Map<String, String> parameters) {
@@ -41,8 +43,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
 
     /** Returns the clusters in the repository that these options describe. */
     public List<BackupCatalog> open(List<String> options) throws PostgresException, InterruptedException {
-        remove();
-        owner().run("", TIMEOUT, "mkdir", "-m", "700", work).orThrow();
+        owner().stop("immediate");
+        owner().run("", TIMEOUT, "mkdir", "-p", "-m", "700", work).orThrow();
         owner().write(
                         work.resolve("repository.conf"),
                         Repository.globalSection(options) + "log-level-file=off\nlog-timestamp=n\nlock-path=" + work
@@ -52,9 +54,20 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /** Copies the files of the backup from which a recovery reaches the time, or of the latest. */
-    public void restore(BackupCatalog catalog, Optional<Instant> time, Consumer<String> progress)
+    public void restore(BackupCatalog catalog, Optional<Instant> time, boolean toTheEnd, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         BackupCatalog.Backup backup = catalog.baseFor(time);
+        String request = backup.label() + " " + catalog.system() + " "
+                + time.map(Instant::toString).orElse(catalog.lastSegment()) + "\n";
+        // The archive may have been repaired since a recovery that ended early.
+        if (isRecovered()
+                && read("../request").equals(request)
+                && (!toTheEnd || read("../recovered").compareTo(catalog.lastSegment()) >= 0)) {
+            progress.accept("Using the database that the last attempt has restored");
+            return;
+        }
+        delete(Stream.of("recovered", "data", "tablespaces").map(work::resolve).toArray());
+        owner().write(work.resolve("request"), request);
         Optional<String> lack = DiskSpace.lackOfRoom(work, backup.bytes());
         if (lack.isPresent()) {
             throw new PostgresException(lack.get() + ": free some space, or use another --base-dir");
@@ -99,11 +112,20 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     public List<String> recover(BackupCatalog catalog, boolean toTheEnd, Path bin, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
         RecoveryServer server = server(Optional.of(bin), ConfFile.values(read("postgresql.conf.backup")));
-        server.recover();
-        server.stop("fast");
-        if (toTheEnd) {
-            requireEnd(catalog, server);
+        if (!isRecovered()) {
+            // Replaying CREATE TABLESPACE would write to the original's directory, which this machine may have. It must
+            // fail instead.
+            server.run("", TIMEOUT, "chmod", "500", server.data().resolve("pg_tblspc"))
+                    .orThrow();
+            server.recover();
+            server.stop("fast");
+            server.write(work.resolve("recovered"), server.lastReplayedSegment());
         }
+        if (toTheEnd) {
+            RecoveryServer.requireEnd(
+                    read("../recovered").strip(), catalog.lastSegment(), "to go on without them, add --accept-gap");
+        }
+        server.write(server.data().resolve(ORIGIN), catalog.lastSegment());
         // The lost cluster may have begun a timeline without archiving any of it, and one number must stay unused.
         List<String> output =
                 server.beginGeneration(Math.max(server.timeline(), catalog.lastTimeline() + 1) + 2, statements);
@@ -112,33 +134,22 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 Generation.of(
                                 System.currentTimeMillis(),
                                 catalog.version(),
-                                control(server).control()) + "\n");
+                                server.control().control()) + "\n");
         return output;
     }
 
-    private void requireEnd(BackupCatalog catalog, RecoveryServer server)
-            throws PostgresException, InterruptedException {
-        String[] end = read("pg_wal/%08X.history".formatted(server.timeline()))
-                .strip()
-                .replaceFirst("(?s).*\n", "")
-                .split("\t", 3);
-        long segmentBytes = control(server).number("Bytes per WAL segment");
-
-        long last = Lsn.parse(end[1]).bytes() - 1;
-        String reached =
-                "%08X%08X%08X".formatted(Long.parseLong(end[0]), last >>> 32, (last & 0xFFFFFFFFL) / segmentBytes);
-        if (reached.compareTo(catalog.lastSegment()) < 0) {
-            throw new PostgresException(
-                    "the recovery has ended in the WAL file %s, but the archive goes on to %s, so later commits would be missing. To accept that, add --accept-gap"
-                            .formatted(reached, catalog.lastSegment()));
-        }
+    private boolean isRecovered() {
+        return work.resolve("recovered").toFile().length() > 0 && Files.exists(work.resolve("data"));
     }
 
-    private static ControlData.Listing control(RecoveryServer server) throws PostgresException, InterruptedException {
-        return ControlData.Listing.parse(
-                server.run("", TIMEOUT, server.programs().find("pg_controldata"), server.data())
-                        .orThrow()
-                        .lines());
+    /** Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists. */
+    static boolean hasLivingOriginal(Path dataDir, BackupCatalog catalog) throws IOException {
+        return Files.exists(dataDir.resolve(ORIGIN))
+                && Files.readString(dataDir.resolve(ORIGIN)).compareTo(catalog.lastSegment()) < 0
+                && GenerationFile.read(dataDir)
+                        .filter(own ->
+                                catalog.lastTimeline() < own.start().timeline().number())
+                        .isPresent();
     }
 
     /** Moves the data into place, and its tablespaces beside it. The lost cluster's configuration files stay behind. */
@@ -146,7 +157,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
         owner().run("", Repository.UNLIMITED, "sh", "-ec", """
                 mkdir -p "${1%/*}"
                 cd "$0/data"
-                rm -f patroni.dynamic.json postgresql*.conf*
+                chmod 700 pg_tblspc
+                rm -f ../recovered patroni.dynamic.json postgresql*.conf*
                 for link in pg_tblspc/*; do
                   case $(readlink "$link") in "$0"/*)
                     mv -T "$(readlink "$link")" "$1.tablespace-${link#*/}"
@@ -158,9 +170,26 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 """, work, dataDir).orThrow();
     }
 
-    public void remove() throws PostgresException, InterruptedException {
+    /** Deletes the keys, and everything else unless it is a complete restore, which may have taken hours. Returns whether that stays. */
+    public boolean remove() throws PostgresException, InterruptedException {
         owner().stop("immediate");
-        owner().run("", Repository.UNLIMITED, "rm", "-rf", "--", work).orThrow();
+        delete(isRecovered() ? work.resolve("repository.conf") : work);
+        return isRecovered();
+    }
+
+    private void delete(Object... paths) throws PostgresException, InterruptedException {
+        owner().run(
+                        "",
+                        Repository.UNLIMITED,
+                        Stream.concat(
+                                        Stream.of(
+                                                "sh",
+                                                "-c",
+                                                "[ ! -d \"$0\" ] || chmod 700 \"$0\"; rm -rf -- \"$@\"",
+                                                work.resolve("data/pg_tblspc")),
+                                        Stream.of(paths))
+                                .toArray())
+                .orThrow();
     }
 
     private Commands.Result pgBackRest(Duration timeout, Consumer<String> onLine, List<String> arguments)

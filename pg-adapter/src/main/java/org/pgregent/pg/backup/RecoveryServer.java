@@ -14,10 +14,12 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.ProcFs;
@@ -32,7 +34,7 @@ import org.pgregent.pg.replication.SkippedTimelines;
  * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because root must not follow a backup's links
  * @param sockets a private directory, so that a login needs no password, which would be that of the restored time
  */
-record RecoveryServer(
+public record RecoveryServer(
         List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
@@ -40,7 +42,7 @@ record RecoveryServer(
             .withZone(ZoneOffset.UTC);
 
     /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
-    static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
+    public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
 
     /** Without workers, no subscription and no job scheduler runs. Only without hot_standby may that limit be below the primary's. */
     private static final List<String> ISOLATED = List.of(
@@ -68,7 +70,7 @@ record RecoveryServer(
         return TIME.format(time);
     }
 
-    List<String> options() throws PostgresException, InterruptedException {
+    public List<String> options() throws PostgresException, InterruptedException {
         Path rules = sockets.resolve("hba-" + port);
         write(rules, "local all all trust\n");
         List<String> options = new ArrayList<>(ISOLATED);
@@ -125,8 +127,8 @@ record RecoveryServer(
         for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
             Optional<String> lack = DiskSpace.lackOfRoom(data, 0);
             if (!isRunning() || lack.isPresent()) {
-                throw new PostgresException(lack.orElseGet(
-                        () -> "the recovery has failed; it cannot cross a gap in the archive or a CREATE TABLESPACE:  "
+                throw new PostgresException(lack.orElseGet(() ->
+                        "the recovery has failed; it cannot cross a gap in the archive or a CREATE TABLESPACE, and a time needs a later commit (--to latest does not):  "
                                 + new ServerLog(log, data).tail().replaceFirst(" \\(more in .*", "")));
             }
         }
@@ -149,7 +151,7 @@ record RecoveryServer(
         }
     }
 
-    void stop(String mode) throws PostgresException, InterruptedException {
+    public void stop(String mode) throws PostgresException, InterruptedException {
         if (isRunning()) {
             run("", Repository.UNLIMITED, programs.find("pg_ctl"), "stop", "-t", "3600", "-m", mode, "-D", data)
                     .orThrow();
@@ -231,5 +233,31 @@ record RecoveryServer(
                 input,
                 Deadline.in(timeout),
                 line -> {});
+    }
+
+    /** Returns the name of the WAL file in which the recovery has ended. */
+    String lastReplayedSegment() throws PostgresException, InterruptedException {
+        List<String> history = run("", TIMEOUT, "cat", data.resolve("pg_wal/%08X.history".formatted(timeline())))
+                .orThrow()
+                .lines();
+        String[] end = history.get(history.size() - 1).split("\t", 3);
+        return control()
+                .segmentOf(
+                        new Timeline(Long.parseLong(end[0])), Lsn.parse(end[1]).bytes() - 1);
+    }
+
+    /** At a gap, a recovery without a target ends without an error. */
+    static void requireEnd(String reached, String last, String remedy) throws PostgresException {
+        if (reached.compareTo(last) < 0) {
+            throw new PostgresException(
+                    "the recovery has ended in the WAL file %s, but the archive goes on to %s. It has a gap, or the cluster's data was replaced after the last backup, so later commits would be missing: %s"
+                            .formatted(reached, last, remedy));
+        }
+    }
+
+    ControlData.Listing control() throws PostgresException, InterruptedException {
+        return ControlData.Listing.parse(run("", TIMEOUT, programs.find("pg_controldata"), data)
+                .orThrow()
+                .lines());
     }
 }

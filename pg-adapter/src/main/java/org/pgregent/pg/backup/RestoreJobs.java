@@ -12,12 +12,12 @@ import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -77,7 +77,14 @@ public final class RestoreJobs {
             throws PostgresException, InterruptedException {
         requireUnusedCopy();
         job.stop(DRILL::equals);
-        return job.start("restore to " + time, progress -> restoreTo(repository, Instant.parse(time), progress));
+        return job.start(
+                "restore to " + time,
+                progress -> restoreTo(
+                        repository,
+                        Optional.of(time)
+                                .filter(given -> !given.equals("latest"))
+                                .map(Instant::parse),
+                        progress));
     }
 
     Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
@@ -120,14 +127,14 @@ public final class RestoreJobs {
                 .get("name"));
     }
 
-    private String restoreTo(Repository repository, Instant time, Consumer<String> progress)
+    private String restoreTo(Repository repository, Optional<Instant> time, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        String target = RecoveryServer.target(time);
+        String target = time.map(RecoveryServer::target).orElse(RestoredCopy.LATEST);
         if (copy.target().filter(other -> !other.equals(target)).isPresent()) {
             throw new PostgresException("this node has a copy as of "
                     + copy.target().get() + ": remove it with 'regentctl restore --discard' first");
         } else if (copy.target().isEmpty()) {
-            Backup base = repository.catalog().restorableIn(cluster.get()).baseFor(Optional.of(time));
+            Backup base = repository.catalog().restorableIn(cluster.get()).baseFor(time);
             try {
                 markOnPrimary(progress);
             } catch (PostgresException e) {
@@ -150,11 +157,7 @@ public final class RestoreJobs {
     /** The files of a new generation are hard links to those of the copy, so it must not run meanwhile. */
     private void requireUnusedCopy() throws PostgresException {
         GenerationKey change = cluster.get().change();
-        boolean linked = cluster.get()
-                .member(files.config().name())
-                .flatMap(MemberView::generation)
-                .flatMap(GenerationView::work)
-                .isPresent();
+        boolean linked = Files.exists(files.config().directories().stateDir().resolve(GenerationFile.WORK));
         if (change.kind() == GenerationKey.Kind.RESTORE && (change.isUnderWay() || linked)) {
             throw new PostgresException(
                     "the cluster is being replaced: follow that with 'regentctl restore --replace-cluster', or add --cancel");

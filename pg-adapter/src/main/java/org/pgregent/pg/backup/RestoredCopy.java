@@ -26,6 +26,9 @@ import org.pgregent.pg.sql.Connections;
 /** A backup that is restored and runs in the state directory, beside the cluster. Its methods block. */
 record RestoredCopy(PgConfigFiles files, Programs programs, String name, int port) {
 
+    /** The target that stands for the end of the archive. */
+    static final String LATEST = "the end of the archive";
+
     Path directory() {
         return BackupSettings.directory(files.config()).resolve(name);
     }
@@ -71,11 +74,19 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
                     "Restoring the backup " + backup.label(),
                     Repository.UNLIMITED,
                     progress,
-                    server().restoreArguments(backup, directory().resolve("tablespaces"), type, target));
+                    server().restoreArguments(
+                                    backup,
+                                    directory().resolve("tablespaces"),
+                                    type,
+                                    target.equals(LATEST) ? "" : target));
             // Replaying CREATE TABLESPACE would link the copy to the live server's files. It must fail instead.
             Files.setPosixFilePermissions(data().resolve("pg_tblspc"), PosixFilePermissions.fromString("r-x------"));
             progress.accept("Replaying WAL");
+            String last = target.equals(LATEST) ? repository.catalog().lastSegment() : "";
             server().recover();
+            if (!last.isEmpty()) {
+                RecoveryServer.requireEnd(server().lastReplayedSegment(), last, "give a time before the gap");
+            }
             AtomicFiles.write(directory().resolve("target"), target, AtomicFiles.PRIVATE_FILE);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();

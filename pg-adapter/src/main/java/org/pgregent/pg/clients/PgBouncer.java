@@ -302,6 +302,9 @@ final class PgBouncer implements AutoCloseable {
                         newLeader.get().name());
                 directedTo = newLeader;
                 needsReload = false;
+            } else if (state.drainedFor().isPresent()) {
+                // The same server may be back with another version, and PgBouncer would announce the former one.
+                statement.execute("RECONNECT");
             }
         } finally {
             if (setPaused(statement, false)) {

@@ -117,4 +117,12 @@ public final class ParameterCheck {
         }
         return errors;
     }
+
+    /** Returns the errors that these programs, of another version, find in the present configuration files. Blocks. */
+    public List<String> errorsInFiles() throws PostgresException, InterruptedException {
+        return new ConfigCheck(programs, files.config().dataDir())
+                .findErrors(files.conf(), Deadline.in(TIMEOUT)).stream()
+                        .map(error -> SecretMasking.isSecret(error.name()) ? error.name() : error.reason())
+                        .toList();
+    }
 }

@@ -73,7 +73,19 @@ public record PgConfig(
             Optional<Path> binDir,
             Map<String, String> binNames,
             Path pgpass,
-            String confName) {
+            String confName,
+            Optional<String> binDirTemplate) {
+        public Directories(
+                Path dataDir,
+                Path configDir,
+                Path stateDir,
+                Optional<Path> binDir,
+                Map<String, String> binNames,
+                Path pgpass,
+                String confName) {
+            this(dataDir, configDir, stateDir, binDir, binNames, pgpass, confName, Optional.empty());
+        }
+
         public Directories {
             require(dataDir.isAbsolute(), "postgresql.data_dir must be an absolute path, is '" + dataDir + "'");
             require(configDir.isAbsolute(), "postgresql.config_dir must be an absolute path, is '" + configDir + "'");

@@ -6,6 +6,7 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.PgConfig;
@@ -120,9 +121,23 @@ public final class Users {
 
     /** Returns the statements, one line each, that give restored data the present users and passwords. */
     public static List<String> afterRestore(PgConfig.Authentication users) throws PostgresException {
-        List<String> statements = new ArrayList<>(List.of(user(users.superuser(), "LOGIN SUPERUSER")));
+        List<String> statements = new ArrayList<>(List.of(
+                setAside(users.superuser(), "rolsuper"),
+                setAside(users.replication(), "(rolreplication OR rolsuper)"),
+                user(users.superuser(), "LOGIN SUPERUSER")));
         statements.addAll(otherUsers(users));
         return statements;
+    }
+
+    /** A user with CREATEROLE may have taken the name, and would gain the privilege through that role. */
+    private static String setAside(Credentials user, String privilege) throws PostgresException {
+        String name = user.username();
+        return "DO "
+                + literal(
+                        name,
+                        "BEGIN IF EXISTS (SELECT FROM pg_roles WHERE rolname = " + literal(name, name) + " AND NOT "
+                                + privilege + ") THEN ALTER ROLE " + identifier(name) + " RENAME TO "
+                                + identifier("former_" + UUID.randomUUID()) + "; END IF; END");
     }
 
     private static List<String> otherUsers(PgConfig.Authentication users) throws PostgresException {

@@ -11,6 +11,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
 import org.pgregent.core.model.MemberView;
@@ -19,11 +20,11 @@ import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.backup.RestoreJobs;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.copy.Users;
+import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
-import org.pgregent.pg.sql.Connections;
 
 /** Carries out the steps of a change of generation on this node. They block, and run one at a time. */
 public final class GenerationSteps {
@@ -34,28 +35,25 @@ public final class GenerationSteps {
         /** Throws unless PostgreSQL is stopped. */
         void requireStopped() throws PostgresException, InterruptedException;
 
+        /** Hides from the agent the servers that pg_upgrade starts, or ends that. */
+        void leaveAlone(boolean alone);
+
         /** Forgets what was known about the former data directory. */
         void replaced() throws PostgresException, IOException;
     }
 
     private final PgConfigFiles files;
     private final Programs programs;
-    private final Connections connections;
+    final Upgrade upgrade;
     private final Server server;
     private final RestoreJobs restores;
     private final Backups.Members members;
     private volatile Optional<Manifest> offered = Optional.empty();
 
-    public GenerationSteps(
-            PgConfigFiles files,
-            Programs programs,
-            Connections connections,
-            Server server,
-            RestoreJobs restores,
-            Backups.Members members) {
-        this.files = files;
-        this.programs = programs;
-        this.connections = connections;
+    public GenerationSteps(Upgrade upgrade, Server server, RestoreJobs restores, Backups.Members members) {
+        this.files = upgrade.files;
+        this.programs = upgrade.programs;
+        this.upgrade = upgrade;
         this.server = server;
         this.restores = restores;
         this.members = members;
@@ -82,18 +80,14 @@ public final class GenerationSteps {
         NewData data = data();
         offered = Optional.empty();
         switch (work.step()) {
-            case PREPARE, CONVERT -> {
-                data.create();
-                if (isSource) {
-                    progress.accept("stopping the copy");
-                    manifestOf(restores.beginGeneration(
-                                    key.number(Field.TIMELINE), Users.afterRestore(connections.users())))
-                            .linkInto(data);
-                    offered = Optional.of(manifestOf(data.directory()));
-                } else {
-                    fetch(cluster, progress);
+            case PREPARE -> {
+                if (key.kind() == Kind.RESTORE) {
+                    return Optional.of(restore(cluster, isSource, progress));
                 }
-                return Optional.of(data.complete(work.change(), programs));
+                upgrade.prepare(data, key, isSource);
+            }
+            case CONVERT -> {
+                return Optional.of(convert(cluster, isSource, progress));
             }
             case INSTALL, SET_ASIDE -> {
                 server.requireStopped();
@@ -111,15 +105,58 @@ public final class GenerationSteps {
                     GenerationFile.write(data.live(), cluster.generation().get());
                 }
             }
-            case UNDO -> data.remove();
+            case UNDO -> {
+                if (work.usesDataDirectory()) {
+                    upgrade.repair(data);
+                    server.leaveAlone(false);
+                }
+                data.remove();
+            }
             case HOLD -> {}
         }
         return Optional.empty();
     }
 
-    private Manifest manifestOf(Path directory) throws PostgresException, IOException, InterruptedException {
+    private Generation restore(ClusterView cluster, boolean isSource, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        NewData data = data();
+        data.create();
+        if (isSource) {
+            progress.accept("stopping the copy");
+            Path copy = restores.beginGeneration(
+                    cluster.change().number(Field.TIMELINE), Users.afterRestore(upgrade.connections.users()));
+            manifestOf(copy, programs, Map.of()).linkInto(data);
+            offered = Optional.of(manifestOf(data.directory(), programs, Map.of()));
+        } else {
+            fetch(cluster, progress);
+        }
+        return data.complete(cluster.change().change(), programs);
+    }
+
+    private Generation convert(ClusterView cluster, boolean isSource, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        NewData data = data();
+        GenerationKey key = cluster.change();
+        Programs next = upgrade.programsOf((int) key.number(Field.VERSION));
+        server.requireStopped();
+        if (isSource) {
+            // After a failure, the step UNDO ends this.
+            server.leaveAlone(true);
+            offered = Optional.of(manifestOf(data.directory(), next, upgrade.convert(data, key, progress))
+                    .withoutUnloggedData());
+            server.leaveAlone(false);
+        } else {
+            upgrade.requireCheckpoint(data, key, "shut down in recovery");
+            fetch(cluster, progress);
+        }
+        AtomicFiles.write(data.directory().resolve(Upgrade.NEEDS_ANALYZE), "", AtomicFiles.modeIn(data.directory()));
+        return data.complete(key.change(), next);
+    }
+
+    private static Manifest manifestOf(Path directory, Programs programs, Map<Manifest.Identity, String> shared)
+            throws PostgresException, IOException, InterruptedException {
         return Manifest.of(
-                directory, new ControlData(programs, directory).listing(Deadline.in(TIMEOUT), Duration.ZERO));
+                directory, new ControlData(programs, directory).listing(Deadline.in(TIMEOUT), Duration.ZERO), shared);
     }
 
     private void fetch(ClusterView cluster, Consumer<String> progress)

@@ -38,9 +38,7 @@ record Installation(NewData data, Path journals) {
         Path journal = journals.resolve("unfinished");
         // The previous agent may have died between the last rename and its record of that.
         if (Files.notExists(journal) && Files.exists(withNewData ? data.directory() : data.live())) {
-            if (withNewData) {
-                keepOwnFiles();
-            }
+
             AtomicFiles.createPrivateDirectory(journals);
             AtomicFiles.write(
                     journal, JSON.writeValueAsBytes(plan(unusedSuffix(change), withNewData)), AtomicFiles.PRIVATE_FILE);
@@ -59,33 +57,31 @@ record Installation(NewData data, Path journals) {
         return Files.exists(NewData.sibling(data.live(), suffix)) ? unusedSuffix(change + 1000) : suffix;
     }
 
-    private void keepOwnFiles() throws PostgresException, IOException, InterruptedException {
+    /** Copies the node's plain files. The others are moved by the journal: logs can be large, and a key may have to stay root's. */
+    private void keepOwnFiles(Path former, List<List<String>> lines)
+            throws PostgresException, IOException, InterruptedException {
         for (Path own : NewData.list(data.live())) {
             String name = own.getFileName().toString();
             Path kept = data.directory().resolve(name);
             if (OF_THE_DATABASE.matcher(name).matches()
-                    || OF_ONE_RUN.matcher(name).matches()
-                    || !Files.isReadable(own)) {
+                    || OF_ONE_RUN.matcher(name).matches()) {
                 continue;
             }
-            if (Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS)) {
-                NewData.delete(kept);
-                // Clients are waiting, and server logs can be large.
-                NewData.run(
-                        "sh",
-                        "-c",
-                        "cp -al -- \"$0\" \"$1\" || { rm -rf -- \"$1\" && cp -a -- \"$0\" \"$1\"; }",
-                        own,
-                        kept);
+            if (Files.isRegularFile(own, LinkOption.NOFOLLOW_LINKS)
+                    && Files.isReadable(own)
+                    && Files.size(own) < 1 << 20
+                    && Files.getOwner(own).equals(Files.getOwner(data.directory()))) {
+                Files.copy(own, kept, StandardCopyOption.REPLACE_EXISTING);
             } else {
-                Files.copy(own, kept, StandardCopyOption.REPLACE_EXISTING, LinkOption.NOFOLLOW_LINKS);
+                lines.add(line("move", former.resolve(name), kept));
             }
         }
         NewData.run("sync", "-f", data.directory());
     }
 
     /** The data directory leaves first and arrives last, so that it is never complete with another generation's tablespace. */
-    private List<List<String>> plan(String suffix, boolean withNewData) throws IOException, PostgresException {
+    private List<List<String>> plan(String suffix, boolean withNewData)
+            throws PostgresException, IOException, InterruptedException {
         List<List<String>> lines = new ArrayList<>();
         Path live = data.live();
         Path former = NewData.sibling(live, suffix);
@@ -101,7 +97,12 @@ record Installation(NewData data, Path journals) {
             }
             lines.add(line("link", former.resolve(live.relativize(link)), aside));
         }
+        if (withNewData && data.isLaterVersion()) {
+            // After an upgrade, the former directory shares its files with the new one, so it must never be started.
+            lines.add(line("move", former.resolve("global/pg_control"), former.resolve("global/pg_control.old")));
+        }
         if (withNewData) {
+            keepOwnFiles(former, lines);
             for (Path link : NewData.links(data.directory())) {
                 Path next = NewData.target(link);
                 Path place = next.resolveSibling(next.getFileName().toString().replace(NewData.SUFFIX, ""));

@@ -16,11 +16,13 @@ import java.nio.file.OpenOption;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -29,7 +31,6 @@ import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.LongStream;
 import java.util.zip.Deflater;
 import java.util.zip.DeflaterOutputStream;
 import java.util.zip.InflaterInputStream;
@@ -66,15 +67,17 @@ record Manifest(Path root, List<Entry> entries) {
         Map<String, Object> read(int entry, long offset) throws PostgresException, IOException, InterruptedException;
     }
 
-    /** Lists the files of the database, without the node's own. Of the WAL, only the last checkpoint is needed. */
-    static Manifest of(Path root, ControlData.Listing control) throws IOException, PostgresException {
+    /** Lists the files of the database, without the node's own. Of the WAL, only the last checkpoint is needed.
+     *
+     * @param shared the files that the receivers have too
+     */
+    static Manifest of(Path root, ControlData.Listing control, Map<Identity, String> shared)
+            throws IOException, PostgresException {
         Control last = control.control();
-        long segmentBytes = control.number("Bytes per WAL segment");
-        List<String> needed = LongStream.of(0, Control.CHECKPOINT_BYTES_MAX)
-                .map(more -> last.checkpoint().bytes() + more)
-                .mapToObj(lsn -> "pg_wal/%08X%08X%08X"
-                        .formatted(last.timeline().number(), lsn >>> 32, (lsn & 0xFFFFFFFFL) / segmentBytes))
-                .toList();
+        long lsn = last.checkpoint().bytes();
+        List<String> needed = List.of(
+                "pg_wal/" + control.segmentOf(last.timeline(), lsn),
+                "pg_wal/" + control.segmentOf(last.timeline(), lsn + Control.CHECKPOINT_BYTES_MAX));
         List<Entry> entries = new ArrayList<>();
         walk(root, (name, file) -> {
             if (file.isDirectory()) {
@@ -86,7 +89,8 @@ record Manifest(Path root, List<Entry> entries) {
                         0,
                         ""));
             } else if (!name.startsWith("pg_wal/") || name.contains(".history") || needed.contains(name)) {
-                entries.add(new Entry(Type.FILE, name, file.size(), ""));
+                String former = shared.getOrDefault(new Identity(file), "");
+                entries.add(new Entry(former.isEmpty() ? Type.FILE : Type.LINK, name, file.size(), former));
             }
         });
         entries.removeIf(entry -> entry.name().startsWith("pg_replslot/")
@@ -94,8 +98,26 @@ record Manifest(Path root, List<Entry> entries) {
         return new Manifest(root, entries);
     }
 
+    /** A standby has only the initial fork of an unlogged relation. */
+    Manifest withoutUnloggedData() {
+        Set<String> unlogged = entries.stream()
+                .map(Entry::name)
+                .filter(name -> name.endsWith("_init"))
+                .collect(Collectors.toSet());
+        return unlogged.isEmpty()
+                ? this
+                : new Manifest(
+                        root,
+                        entries.stream()
+                                .filter(entry -> !isRelation(entry.name())
+                                        || !unlogged.contains(
+                                                entry.name().replaceFirst("(_fsm|_vm)?(\\.\\d+)?$", "_init")))
+                                .toList());
+    }
+
     /** Visits the database's files by their relative names, each directory before its content. */
-    static void walk(Path root, BiConsumer<String, BasicFileAttributes> visitor) throws IOException, PostgresException {
+    private static void walk(Path root, BiConsumer<String, BasicFileAttributes> visitor)
+            throws IOException, PostgresException {
         Deque<Path> left = NewData.list(root).stream()
                 .filter(top -> Installation.OF_THE_DATABASE
                         .matcher(top.getFileName().toString())
@@ -114,7 +136,7 @@ record Manifest(Path root, List<Entry> entries) {
         }
     }
 
-    static boolean isRelation(String name) {
+    private static boolean isRelation(String name) {
         return RELATION.matcher(name).matches();
     }
 
@@ -262,5 +284,23 @@ record Manifest(Path root, List<Entry> entries) {
         if (lack.isPresent()) {
             throw new PostgresException(lack.get());
         }
+    }
+
+    /** Identifies the content of a file, under any of its names. */
+    record Identity(Object inode, long size, FileTime modified) {
+        Identity(BasicFileAttributes file) {
+            this(file.fileKey(), file.size(), file.lastModifiedTime());
+        }
+    }
+
+    /** Lists the relations of a stopped server. */
+    static Map<Identity, String> relations(Path dataDir) throws IOException, PostgresException {
+        Map<Identity, String> found = new HashMap<>();
+        walk(dataDir, (name, file) -> {
+            if (isRelation(name) && file.size() > 0) {
+                found.put(new Identity(file), name);
+            }
+        });
+        return found;
     }
 }

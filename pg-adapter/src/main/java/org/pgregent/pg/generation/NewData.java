@@ -101,6 +101,10 @@ record NewData(Path live) {
                 obstacles.add(directory + " is a tablespace or WAL directory inside the data directory: move it out");
             }
         }
+        list(live).stream()
+                .filter(own -> Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS) && !Files.isWritable(own))
+                .forEach(own ->
+                        obstacles.add(own + " cannot be moved to the new data: make it writable for the agent's user"));
         return obstacles;
     }
 
@@ -145,10 +149,22 @@ record NewData(Path live) {
         return generation;
     }
 
+    boolean isLaterVersion() throws PostgresException {
+        return Stream.of(live, directory())
+                        .allMatch(each -> each.resolve("PG_VERSION").toFile().length() > 0)
+                && PgVersions.ofDataDirectory(live) < PgVersions.ofDataDirectory(directory());
+    }
+
     void remove() throws PostgresException, IOException, InterruptedException {
         for (Path link : links(directory())) {
             if (target(link).toString().endsWith(SUFFIX)) {
                 delete(target(link));
+            } else if (isLaterVersion()) {
+                // An interrupted pg_upgrade has its files in the tablespace itself.
+                for (Path part : ownPart(directory(), target(link))) {
+                    delete(part);
+                }
+                delete(sibling(target(link), SUFFIX));
             }
         }
         delete(directory());

@@ -14,6 +14,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey.Field;
@@ -23,10 +24,14 @@ import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
 import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.Job;
+import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.AtomicFiles;
-import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.pg.process.PgVersions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -43,7 +48,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     private final PgConfig config;
     private final Path file;
     private final GenerationSteps steps;
-    private final Consumer<Generation> beforeClone;
+    private final Consumer<Optional<Generation>> beforeClone;
     private final Runnable waker;
     private final ExecutorService thread = Executors.newSingleThreadExecutor(body -> {
         Thread own = new Thread(body, "generation");
@@ -51,15 +56,21 @@ public final class PgGenerations implements Generations, AutoCloseable {
         return own;
     });
 
+    private final Job check = new Job();
+    private final Job analyze = new Job();
+    private volatile Map<String, Object> checked = Map.of();
+    private volatile Optional<Observation> seen = Optional.empty();
+    private Optional<String> analyzedOn = Optional.empty();
     private Future<?> running = CompletableFuture.completedFuture(null);
     private long begun;
     private volatile Optional<Work> work = Optional.empty();
     private volatile Optional<Generation> own = Optional.empty();
 
-    public PgGenerations(PgConfig config, GenerationSteps steps, Consumer<Generation> beforeClone, Runnable waker)
+    public PgGenerations(
+            PgConfig config, GenerationSteps steps, Consumer<Optional<Generation>> beforeClone, Runnable waker)
             throws IOException {
         this.config = config;
-        this.file = config.directories().stateDir().resolve("generation-work.json");
+        this.file = config.directories().stateDir().resolve(GenerationFile.WORK);
         this.steps = steps;
         this.beforeClone = beforeClone;
         this.waker = waker;
@@ -75,13 +86,13 @@ public final class PgGenerations implements Generations, AutoCloseable {
     @Override
     public GenerationView observe() {
         // The work is read first, so that the directory shows the effect of a step that is seen to have ended.
-        Optional<Work> seen = work;
+        Optional<Work> last = work;
         try {
             own = GenerationFile.read(config.dataDir());
         } catch (IOException e) {
             LOG.debug("Cannot read the data directory's generation, so the last known one counts", e);
         }
-        return new GenerationView(own, seen);
+        return new GenerationView(own, last);
     }
 
     @Override
@@ -161,17 +172,43 @@ public final class PgGenerations implements Generations, AutoCloseable {
     }
 
     @Override
-    public void beforeClone(Generation generation) {
+    public void beforeClone(Optional<Generation> generation) {
         beforeClone.accept(generation);
     }
 
-    @Override
-    public void afterClone(Generation generation) throws PostgresException {
-        try {
-            GenerationFile.write(config.dataDir(), generation);
-        } catch (IOException e) {
-            throw new PostgresException("cannot record the generation of the clone: " + DataDirectory.reason(e), e);
+    /** Passes on what an HA cycle has seen. Only the HA loop's thread may call this; it does not block. */
+    public void update(Observation now) {
+        seen = Optional.of(now);
+        Path marker = config.dataDir().resolve(Upgrade.NEEDS_ANALYZE);
+        if (own.isEmpty()
+                || !now.isPrimary()
+                || now.cluster().change().isUnderWay()
+                || now.postgres().sync().clientsHeld()
+                || analyzedOn.equals(now.postgres().postmasterId())) {
+            return;
         }
+        analyzedOn = now.postgres().postmasterId();
+        try {
+            if (Files.exists(marker)) {
+                analyze.start("collection of statistics", progress -> {
+                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
+                    // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
+                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
+                    Files.deleteIfExists(marker);
+                    return "The statistics of the upgraded database are complete.";
+                });
+            }
+        } catch (PostgresException e) {
+            LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
+        }
+    }
+
+    /** Describes this node's stopped data as the given generation. Blocks. */
+    public Generation describeOwnData(long id) throws PostgresException, InterruptedException {
+        return Generation.of(
+                id,
+                PgVersions.ofDataDirectory(config.dataDir()),
+                new ControlData(steps.upgrade.programs, config.dataDir()).read(Deadline.in(Duration.ofSeconds(30))));
     }
 
     /** Returns the directories that restores and upgrades have set aside. */
@@ -191,6 +228,17 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 }
                 return manifest.get().read((int) Manifest.number(request, "entry"), Manifest.number(request, "offset"));
             }
+            case "check" -> {
+                int version = (int) Manifest.number(request, "version");
+                Observation now = seen.orElseThrow(() -> new PostgresException("its agent has just started"));
+                return check.start("check for version " + version, progress -> {
+                    checked = new UpgradeCheck(steps.upgrade, now, version).run(progress);
+                    return "The check for version " + version + " has ended.";
+                });
+            }
+            case "checked" -> {
+                return Map.of("job", check.toJson(), "result", checked);
+            }
             case "discard-former" -> {
                 for (Path directory : formerData()) {
                     LOG.warn("Deleting {} on request", directory);
@@ -205,12 +253,22 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 "obstacles",
                 steps.data().obstacles(),
                 "former",
-                formerData().stream().map(Path::toString).toList());
+                formerData().stream().map(PgGenerations::describe).toList());
     }
 
     /** Cancels the running step. The next agent repeats or undoes it. */
     @Override
     public void close() {
         thread.shutdownNow();
+        check.cancel();
+        analyze.cancel();
+    }
+
+    private static String describe(Path former) {
+        boolean waits = Stream.ofNullable(
+                        former.resolve("pg_wal/archive_status").toFile().list())
+                .flatMap(Stream::of)
+                .anyMatch(name -> name.matches("\\w{24}\\.ready"));
+        return former + (waits ? " (has WAL that is not archived)" : "");
     }
 }

@@ -74,6 +74,12 @@ public final class ControlData {
             }
         }
 
+        /** Returns the name of the WAL file that has this position. */
+        public String segmentOf(Timeline timeline, long lsn) throws PostgresException {
+            return "%08X%08X%08X"
+                    .formatted(timeline.number(), lsn >>> 32, (lsn & 0xFFFFFFFFL) / number("Bytes per WAL segment"));
+        }
+
         public Lsn redo() throws PostgresException {
             return Lsn.parse(get("Latest checkpoint's REDO location"));
         }

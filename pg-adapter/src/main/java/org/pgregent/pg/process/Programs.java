@@ -10,6 +10,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
@@ -19,22 +20,22 @@ public final class Programs {
     private static final Pattern VERSION = Pattern.compile("\\(PostgreSQL\\) (\\d+)");
     private static final Duration VERSION_TIMEOUT = Duration.ofSeconds(30);
 
-    private volatile Optional<Path> binDir;
+    private final Supplier<Optional<Path>> binDir;
     private final Map<String, String> names;
 
     public Programs(Optional<Path> binDir, Map<String, String> names) {
+        this(() -> binDir, names);
+    }
+
+    /** The directory can change. Executable names cannot, because the agent finds a running server by its name. */
+    public Programs(Supplier<Optional<Path>> binDir, Map<String, String> names) {
         this.binDir = binDir;
         this.names = Map.copyOf(names);
     }
 
-    /** Changes bin_dir. Executable names cannot change, because the agent finds a running server by its name. */
-    public void setBinDir(Optional<Path> directory) {
-        binDir = directory;
-    }
-
     public Path find(String program) throws PostgresException {
         String file = nameOf(program);
-        Optional<Path> directory = binDir;
+        Optional<Path> directory = binDir.get();
         List<Path> searchPath = directory.map(List::of).orElseGet(this::defaultSearchPath);
         for (Path candidate : searchPath) {
             if (isProgram(candidate.resolve(file))) {
@@ -61,6 +62,15 @@ public final class Programs {
             return Optional.empty();
         }
         int ofData = PgVersions.ofDataDirectory(dataDir);
+        int own = version();
+        return own == ofData
+                ? Optional.empty()
+                : Optional.of("the data directory belongs to PostgreSQL " + ofData + ", but " + find("postgres")
+                        + " is version " + own);
+    }
+
+    /** Returns the server's major version. */
+    public int version() throws PostgresException, InterruptedException {
         Path server = find("postgres");
         List<String> output = Commands.run(
                         List.of(server.toString(), "--version"), Commands.C_LOCALE, Deadline.in(VERSION_TIMEOUT))
@@ -70,10 +80,7 @@ public final class Programs {
         if (!version.find()) {
             throw new PostgresException(server + " --version printed no version number: " + String.join(" ", output));
         }
-        return Integer.parseInt(version.group(1)) == ofData
-                ? Optional.empty()
-                : Optional.of("the data directory belongs to PostgreSQL " + ofData + ", but " + server + " is version "
-                        + version.group(1));
+        return Integer.parseInt(version.group(1));
     }
 
     /** Returns the name of the server's processes in /proc, which Linux truncates to 15 characters. */

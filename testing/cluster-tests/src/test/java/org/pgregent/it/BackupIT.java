@@ -186,7 +186,7 @@ class BackupIT {
                 "cd /mnt/shared; mkdir -p s3/backups; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3.test -keyout s3.key -out s3.crt 2>/dev/null; chmod 644 s3.crt");
         n3.start(
                         "cd /mnt/shared; exec " + cluster.installTools("--rclone")
-                                + "/rclone serve s3 s3 --dir-cache-time 0s --addr :9000 --cert s3.crt --key s3.key --auth-key the-access-key,hush-secret",
+                                + "/rclone serve s3 s3 --addr :9000 --cert s3.crt --key s3.key --auth-key the-access-key,hush-secret",
                         "")
                 .awaitOutput("Starting s3");
         return " --endpoint s3.test:9000 --ca-file /mnt/shared/s3.crt";

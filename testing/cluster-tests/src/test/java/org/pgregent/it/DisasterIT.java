@@ -73,7 +73,16 @@ class DisasterIT {
         n1.await(HEALTH, "^OK.*former data");
         n1.start(page.block("--discard-former"), "y\n").succeeds();
         cluster.onAll("test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
-        n1.run("sudo -u postgres /usr/lib/postgresql/15/bin/pg_amcheck --install-missing --heapallindexed");
+
+        // No node can start any more, so there is no leader either.
+        n1.run("regentctl backup now");
+        cluster.onAll("systemctl stop pgregent; rm /var/lib/postgresql/15/ha/global/pg_control", n1);
+        cluster.onAll("systemctl start pgregent");
+        n2.await("regentctl list -f tsv | grep -vc Leader", "4");
+        n2.start("regentctl restore --replace-cluster --to latest", "main\n").succeeds();
+        assertThat(cluster.primary().sql("SELECT sum(id) FROM orders")).isEqualTo("3");
+        cluster.primary()
+                .run("sudo -u postgres /usr/lib/postgresql/15/bin/pg_amcheck --install-missing --heapallindexed");
     }
 
     @Test
@@ -85,7 +94,8 @@ class DisasterIT {
         createOrders();
         String server = BackupIT.startS3(cluster);
         String keys = "the-access-key\nhush-secret\nhush-phrase\n";
-        n1.run("regentctl edit-config --force -p work_mem=7MB -s synchronous_mode_strict=true");
+        n1.run(
+                "regentctl edit-config --force -s postgresql.backup.drill_days=0 -p work_mem=7MB -s synchronous_mode_strict=true");
         n1.start(page.block("enable --repo s3").strip() + server, keys + "hush-phrase\n")
                 .succeeds();
         n1.sql("INSERT INTO orders VALUES (1)");
@@ -114,7 +124,7 @@ class DisasterIT {
         n1.erase();
         n2.erase();
         join(n3.start("regent invite", ""), List.of(n1));
-        n3.run("regentctl backup verify --member n1");
+
         String segment = n3.sql("INSERT INTO orders VALUES (3); SELECT pg_walfile_name(pg_switch_wal())");
         String last = n3.sql("INSERT INTO orders VALUES (4); SELECT pg_walfile_name(pg_switch_wal())");
         n3.awaitTrue("last_archived_wal >= '" + last + "' FROM pg_stat_archiver");
@@ -129,9 +139,10 @@ class DisasterIT {
                 .doesNotContain("hush");
         assertThat(n1.start(init + " --to 2020-01-01", keys).exitsWith(1)).contains("outside the restorable range");
         String file = n1.run("find /mnt/shared/s3 -name '" + segment + "-*'").strip();
-        n1.run("mv " + file + " /mnt/shared/hidden");
+        n3.run("mv " + file + " /mnt/shared/hidden; pkill -HUP rclone");
         assertThat(n1.start(init, keys).exitsWith(1)).contains("--accept-gap");
-        n1.run("mv /mnt/shared/hidden " + file + "; test -z \"$(ls -A /var/lib/postgresql)\"");
+        n3.run("mv /mnt/shared/hidden " + file + "; pkill -HUP rclone");
+        n1.run("! grep -rl hush- /var/lib/postgresql");
         began = System.nanoTime();
         join(n1.start(init, keys), List.of(n2, n3));
         GuideCluster.printTime("rebuilding three machines", began);

@@ -252,14 +252,15 @@ public final class Node implements NodeLifecycle {
                 IncludedPooler pooler = injector.getInstance(IncludedPooler.class);
                 Backups backups = injector.getInstance(Backups.class);
                 generations) {
-            created.statusBoard()
-                    .onCycle(cycle -> created.announce(
-                            BackupRecords.FIELD,
-                            backups.update(new Observation(
-                                    config.name(),
-                                    cycle.cluster(),
-                                    cycle.node().postgres(),
-                                    cycle.settings().postgres()))));
+            created.statusBoard().onCycle(cycle -> {
+                Observation seen = new Observation(
+                        config.name(),
+                        cycle.cluster(),
+                        cycle.node().postgres(),
+                        cycle.settings().postgres());
+                created.announce(BackupRecords.FIELD, backups.update(seen));
+                generations.update(seen);
+            });
             created.statusBoard()
                     .onCycle(cycle -> pooler.update(
                             created.dynamicConfig(),

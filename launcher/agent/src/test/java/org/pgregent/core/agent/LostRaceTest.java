@@ -91,13 +91,13 @@ class LostRaceTest {
                 failsafe,
                 new PostgresTasks(
                         unused(Postgres.class),
-                        unused(Generations.class),
                         unused(Scripts.class),
                         new TaskRunner(unused(Tasks.class), clock, waker),
                         lease,
                         clock,
                         LastMomentCheck::rightAndGuard),
-                new PendingRequests(waker));
+                new PendingRequests(waker),
+                unused(Generations.class));
         CycleBudget budget = new CycleBudget(clock, () -> WriteRight.NONE);
         budget.begin(settings, CALL);
         NodeView node = new NodeView(

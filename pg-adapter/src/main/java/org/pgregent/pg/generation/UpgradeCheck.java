@@ -1,0 +1,268 @@
+package org.pgregent.pg.generation;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.Observation;
+import org.pgregent.pg.backup.RecoveryServer;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.ParameterCheck;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.DiskSpace;
+import org.pgregent.pg.process.PgVersions;
+
+/** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
+final class UpgradeCheck {
+    /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
+    private static final Duration OTHER_STEPS = Duration.ofSeconds(3);
+
+    private static final String SCHEMA_BYTES =
+            "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT count(*) FROM pg_class) FROM pg_class WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'";
+
+    private static final String OBSTACLES_ON_THE_PRIMARY = """
+            SELECT 'there are prepared transactions: commit them or roll them back' FROM pg_prepared_xacts
+            UNION SELECT 'the database ' || datname || ' allows no connections: allow them, or drop it' FROM pg_database
+              WHERE datname <> 'template0' AND (NOT datallowconn OR datconnlimit = -2)
+            UNION SELECT 'template0 allows connections: disallow them' FROM pg_database WHERE datname = 'template0' AND datallowconn
+            UNION SELECT 'WAL has been waiting for the archiver for a minute: repair archive_command' FROM pg_ls_archive_statusdir()
+              WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'""";
+
+    private final Upgrade upgrade;
+    private final Observation seen;
+    private final int version;
+    private final PgConfig config;
+    private final Set<String> obstacles = new LinkedHashSet<>();
+    private final Set<String> notes = new LinkedHashSet<>();
+    private final Map<String, Object> result = new TreeMap<>(Map.of("obstacles", obstacles, "notes", notes));
+
+    UpgradeCheck(Upgrade upgrade, Observation seen, int version) {
+        this.upgrade = upgrade;
+        this.seen = seen;
+        this.version = version;
+        this.config = upgrade.files.config();
+    }
+
+    Map<String, Object> run(Consumer<String> progress) throws IOException, InterruptedException {
+        try {
+            int present = PgVersions.ofDataDirectory(config.dataDir());
+            if (version < 18 || version <= present || present < 13) {
+                throw new PostgresException(
+                        "it has version " + present
+                                + ": upgrade from 13 or later to a later version, and at least to 18, the first that keeps the planner's statistics");
+            }
+            obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
+            checkServer(present);
+            PgUpgrade tool = upgrade.tool(version, "rehearsal");
+            new ParameterCheck(upgrade.files, tool.next())
+                    .errorsInFiles()
+                    .forEach(
+                            error -> obstacles.add(
+                                    "version " + version + " rejects the configuration (" + error
+                                            + "): remove that with 'regentctl edit-config' or ALTER SYSTEM RESET, or from the node's files"));
+            int before = obstacles.size();
+            checkDatabases(tool);
+            if (obstacles.size() == before) {
+                tryOut(tool, progress);
+            }
+        } catch (PostgresException e) {
+            obstacles.add(String.valueOf(e.getMessage()));
+        }
+        return result;
+    }
+
+    private void checkServer(int present) throws PostgresException, IOException, InterruptedException {
+        long limit =
+                Long.parseLong(upgrade.query("SELECT setting FROM pg_settings WHERE name = 'max_slot_wal_keep_size'")
+                        .get(0));
+        // The held standby must join before its slot fills a disk or is invalidated.
+        result.put(
+                "hold_mb",
+                Math.min(
+                        (DiskSpace.of(config.dataDir().resolve(NewData.WAL)).usable() >> 20) / 4,
+                        limit < 0 ? 9_999_999 : limit / 2));
+        for (Path link : NewData.links(config.dataDir())) {
+            NewData.list(NewData.target(link)).stream()
+                    .filter(part -> part.getFileName().toString().startsWith("PG_" + version + "_"))
+                    .forEach(part -> obstacles.add(part + " exists already: move it away"));
+        }
+        if (config.directories().configDir().startsWith("/etc/postgresql")) {
+            notes.add("NEVER PURGE the package postgresql-" + present + ", and do not run pg_dropcluster: Debian takes "
+                    + config.dataDir() + " for its own, and would delete the upgraded data.");
+        }
+        if (seen.postgres().isPrimary()) {
+            obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
+            result.put("lost_slots", upgrade.lostSlots());
+            if (seen.backup().isPresent()) {
+                notes.add(
+                        "The agents will take a new full backup. 'regentctl restore' cannot reach the times before it.");
+            } else if (!Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
+                    .containsAll(
+                            upgrade.query(
+                                    "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))) {
+                notes.add(
+                        "Timelines begin at 1 again, so your archive needs a place for each version, such as one with $(cat PG_VERSION) in its path. With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
+            }
+        } else if (!seen.postgres().isStreaming()
+                || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
+            result.put("lags", true);
+            notes.add(config.name() + " does not stream, or delays its replay, so it will be cloned.");
+        }
+    }
+
+    private void checkDatabases(PgUpgrade tool) throws PostgresException, IOException, InterruptedException {
+        List<String> directories = NewData.run(tool.next().find("pg_config"), "--pkglibdir", "--sharedir");
+        Set<String> libraries = new TreeSet<>(
+                upgrade.query(
+                        "SELECT btrim(unnest(string_to_array(setting, ',')), ' \"') FROM pg_settings WHERE name IN ('shared_preload_libraries', 'session_preload_libraries', 'archive_library')"));
+        long bytes = 64 << 20;
+        for (String database :
+                upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
+            libraries.addAll(upgrade.query(
+                    database, "SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384"));
+            bytes += Long.parseLong(upgrade.query(database, SCHEMA_BYTES).get(0));
+            for (String extension :
+                    upgrade.query(database, "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'")) {
+                notes.add("Extensions keep their versions. Run ALTER EXTENSION ... UPDATE when it suits you.");
+                if (Files.notExists(Path.of(directories.get(1), "extension", extension + ".control"))
+                        && !tool.carried().containsKey("extension_control_path")) {
+                    obstacles.add("the extension " + extension + " is not installed for version " + version
+                            + ": install it, or drop it");
+                }
+            }
+            if (upgrade.query(
+                            database,
+                            "SELECT reltuples > 10000 FROM pg_class WHERE oid = 'pg_largeobject_metadata'::regclass")
+                    .contains("t")) {
+                notes.add("The database " + database
+                        + " has many large objects, which the predicted pause does not include.");
+            }
+        }
+        libraries.stream()
+                .filter(name -> Stream.of(tool.carried()
+                                .getOrDefault("dynamic_library_path", "$libdir")
+                                .split(":"))
+                        .map(directory -> (name.contains("/") ? name : directory + "/" + name)
+                                .replace("$libdir", directories.get(0))
+                                .replaceFirst("(\\.so)?$", ".so"))
+                        .noneMatch(file -> Files.isRegularFile(Path.of(file))))
+                .forEach(name -> obstacles.add("the library " + name + " is not installed for version " + version
+                        + ": install it, or remove what uses it"));
+        for (Path place : List.of(tool.work(), config.dataDir())) {
+            DiskSpace.lackOfRoom(place, 3 * bytes).ifPresent(lack -> obstacles.add(lack + ": free some space"));
+        }
+    }
+
+    private void tryOut(PgUpgrade tool, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        Path next = tool.work().resolve("new");
+        clear(tool);
+        try {
+            tool.initialize(tool.next(), next, List.of());
+            if (seen.backup().isPresent()
+                    && !tool.run(
+                                    List.of(
+                                            "pgbackrest",
+                                            "--no-config",
+                                            "--stanza=rehearsal",
+                                            "--no-online",
+                                            "--log-level-file=off",
+                                            "--lock-path=" + tool.work(),
+                                            "--repo1-path=" + tool.work(),
+                                            "--pg1-path=" + next,
+                                            "stanza-create"),
+                                    line -> {})
+                            .isSuccess()) {
+                obstacles.add("this pgBackRest does not know version " + version + ": install a later one");
+            }
+            if (seen.postgres().isPrimary()) {
+                rehearse(tool, next, progress);
+            }
+        } finally {
+            clear(tool);
+        }
+    }
+
+    /** pg_upgrade --check does not restore the schema, which is where a real run fails and spends its time. */
+    private void rehearse(PgUpgrade tool, Path next, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        progress.accept("Copying the schema");
+        Path dump = tool.work().resolve("schema.sql");
+        RecoveryServer former = server(tool, "old");
+        upgrade.runClient(
+                "pg_dumpall",
+                "--schema-only",
+                "--no-sync",
+                "--no-tablespaces",
+                "--no-subscriptions",
+                "--no-role-passwords",
+                "--lock-wait-timeout=60000",
+                "--file=" + dump);
+        tool.initialize(tool.former(), former.data(), List.of());
+        tool.run(
+                        List.of(
+                                tool.former().find("pg_ctl"),
+                                "start",
+                                "-D",
+                                former.data(),
+                                "-l",
+                                tool.work().resolve("log"),
+                                "-o",
+                                BackupSettings.quoted(former.options()) + " -F"),
+                        line -> {})
+                .orThrow();
+        tool
+                .run(
+                        List.of(
+                                tool.former().find("psql"),
+                                "-Xq",
+                                "-v",
+                                "VERBOSITY=terse",
+                                "-o",
+                                "/dev/null",
+                                "-h",
+                                tool.work(),
+                                "-p",
+                                former.port(),
+                                "-U",
+                                tool.owner(),
+                                "-f",
+                                dump,
+                                "postgres"),
+                        line -> {})
+                .orThrow()
+                .lines()
+                .stream()
+                .filter(line -> line.contains("ERROR:") && !line.endsWith("already exists"))
+                .findFirst()
+                .ifPresent(error ->
+                        notes.add("The rehearsal lacks a part of the schema:" + error.replaceFirst(".*ERROR: ", "")));
+        former.stop("fast");
+        progress.accept("Rehearsing the upgrade");
+        long began = System.nanoTime();
+        tool.convert(former.data(), next, List.of(), any -> {});
+        result.put(
+                "seconds",
+                OTHER_STEPS.plusNanos((System.nanoTime() - began) * 5 / 4).toSeconds() + 1);
+    }
+
+    private static RecoveryServer server(PgUpgrade tool, String name) {
+        return new RecoveryServer(
+                List.of(), tool.former(), tool.work().resolve(name), tool.work(), 5436, tool.carried());
+    }
+
+    private static void clear(PgUpgrade tool) throws PostgresException, InterruptedException {
+        server(tool, "old").stop("immediate");
+        server(tool, "new").stop("immediate");
+        NewData.delete(tool.work());
+    }
+}

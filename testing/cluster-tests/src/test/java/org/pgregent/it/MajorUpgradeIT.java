@@ -1,0 +1,175 @@
+package org.pgregent.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Path;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.pgregent.it.GuideCluster.Machine;
+
+/** Follows the major upgrade of docs/upgrading.md, which ends a cluster's version, so it cannot share a cluster. */
+@Tag("generation")
+@Timeout(600)
+class MajorUpgradeIT {
+    private static final String HEALTH = "regentctl health || true";
+    private static final String VERSION = "current_setting('server_version_num')::int / 10000";
+    private static final String CLIENT =
+            "export PGPASSWORD=secret PGUSER=app PGPORT=6432 PATH=/usr/lib/postgresql/18/bin:$PATH PGHOST=";
+
+    @RegisterExtension
+    final GuideCluster cluster = new GuideCluster(false);
+
+    private void create() throws Exception {
+        Path tools = Path.of(InitFiles.currentPgBouncer()).getParent();
+        cluster.onAll("ln -sf " + tools + "/pgbackrest /usr/bin; ln -sf " + tools
+                + "/pgbouncer /usr/sbin; install -d -o postgres /var/lib/postgresql/space");
+        for (String other : List.of("18", "19")) {
+            cluster.onAll("[ -e /usr/lib/postgresql/" + other + " ] || ln -s "
+                    + Path.of(cluster.installTools("--postgres", other)).getParent() + " /usr/lib/postgresql/" + other);
+        }
+        cluster.create(15, "");
+        cluster.node(1).sql("""
+                CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;
+                CREATE TABLESPACE space OWNER app LOCATION '/var/lib/postgresql/space';
+                CREATE EXTENSION pg_trgm; CREATE EXTENSION amcheck;
+                CREATE TABLE kept (id int PRIMARY KEY, name text) TABLESPACE space; CREATE INDEX ON kept USING gin (name gin_trgm_ops);
+                INSERT INTO kept SELECT i, md5(i::text) FROM generate_series(1, 1000) i""");
+    }
+
+    @Test
+    void from15To18And19WithoutAClientError() throws Exception {
+        create();
+        DocPage page = cluster.page("upgrading.md");
+        Machine n1 = cluster.node(1);
+        n1.run(
+                "regentctl backup enable --repo /var/lib/pgbackrest; regentctl edit-config --force -p wal_level=logical -s slots.barman.type=physical -s postgresql.backup.drill_days=0"
+                        + " -s slots.feed.database=postgres -s slots.feed.plugin=pgoutput");
+        n1.await(HEALTH, "restart of n1, n2, n3");
+        n1.run("regentctl restart --rolling --force");
+        Machine primary = cluster.primary();
+        primary.awaitTrue("count(*) = 1 FROM pg_replication_slots WHERE slot_name = 'feed'");
+        for (Machine machine : cluster.nodes()) {
+            machine.sql("ALTER SYSTEM SET work_mem = '7MB'; SELECT pg_reload_conf()");
+        }
+
+        primary.sql("CREATE TABLE odd (f regproc); ALTER SYSTEM SET vacuum_defer_cleanup_age = 1");
+        assertThat(n1.start(page.block("--check"), "").exitsWith(1))
+                .contains("odd.f", "vacuum_defer_cleanup_age", "--drop-logical-slots");
+        primary.sql("DROP TABLE odd; ALTER SYSTEM RESET vacuum_defer_cleanup_age");
+        assertThat(n1.start("regentctl upgrade --new-version 25", "").exitsWith(1))
+                .contains("n3: PostgreSQL 25 is not in /usr/lib/postgresql/25/bin");
+
+        for (int version : List.of(18, 19)) {
+            upgradeUnderLoad(page.block("18\n").strip().replace("18", "" + version) + " --drop-logical-slots", version);
+            n1.await(HEALTH, "^DEGRADED.*upgrade is not finished");
+            assertThat(n1.run("regentctl upgrade --status")).contains("keeps the former version");
+            System.out.println(n1.start(page.block("--finish"), "y\ny\n").succeeds());
+            Machine upgraded = cluster.primary();
+            upgraded.awaitTrue("count(*) = 2 FROM pg_replication_slots WHERE slot_name IN ('feed', 'barman')");
+            upgraded.awaitTrue("last_analyze IS NOT NULL FROM pg_stat_user_tables WHERE relname = 'kept'");
+            upgraded.await("regentctl backup verify", "has passed");
+            cluster.onAll(
+                    "! grep 'bootstrapped from' /run/agent.log && test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
+            for (Machine standby : cluster.except(upgraded)) {
+                standby.await("regentctl switchover --force --candidate " + standby.name, "Successfully");
+                standby.awaitStandbys();
+                standby.run("sudo -u postgres /usr/lib/postgresql/" + version
+                        + "/bin/pg_amcheck -h /tmp --all --install-missing --heapallindexed");
+                assertThat(standby.sql("SELECT count(*), current_setting('work_mem'), " + VERSION + " FROM kept"))
+                        .isEqualTo("1000|7MB|" + version);
+            }
+        }
+        n1.run(
+                "systemctl stop pgregent; mv /usr/lib/postgresql/15/bin/postgres /tmp; regent --validate-config /etc/pgregent; systemctl start pgregent");
+        n1.await(HEALTH, "^OK");
+    }
+
+    private void upgradeUnderLoad(String command, int version) throws Exception {
+        Machine primary = cluster.primary();
+        Machine client = cluster.node(1);
+        String connect = CLIENT + client.address + "; ";
+        primary.sql(
+                "DROP TABLE IF EXISTS cache; CREATE UNLOGGED TABLE cache (id int PRIMARY KEY); INSERT INTO cache VALUES (1)");
+        client.await(connect + "pgbench -iq --index-tablespace=space", "done");
+        cluster.onAll(": >/run/agent.log");
+        SetupProcess load =
+                client.start(connect + "cd /run; rm -f pgbench_log*; pgbench -nl -Mprepared -c4 -R40 -T3600 -P1", "");
+        load.awaitOutput("progress: 2");
+        System.out.println(client.start(command, "y\n").succeeds());
+        client.run("sleep 1; pkill -ALRM -x pgbench");
+        assertThat(load.succeeds()).contains("number of failed transactions: 0 ");
+        client.run(
+                "echo MEASURED longest wait in microseconds: $(cut -d' ' -f3 /run/pgbench_log* | sort -n | tail -1)");
+        assertThat(client.run(
+                        connect + "psql -XAtc 'SELECT count(*) FROM pgbench_history' -c '\\echo :SERVER_VERSION_NUM'"))
+                .startsWith(load.awaitOutput("(?<=actually processed: )\\d+") + "\n" + version);
+        assertThat(primary.sql("TABLE cache")).isEqualTo("1");
+        assertThat(primary.run("cat /run/agent.log")).doesNotContain("synchronous_standby_names to ''");
+    }
+
+    @Test
+    void thePrimaryIsLostBeforeAndAfterTheCommit() throws Exception {
+        create();
+        String upgrade = "regentctl upgrade --new-version 18 --force";
+        Machine n1 = cluster.node(1);
+        Machine n3 = cluster.node(3);
+        // The agent syncs the new data after pg_upgrade has linked it, and again when it installs it. A pattern in
+        // /run/hang stops it there.
+        cluster.onAll("""
+                mv /usr/bin/sync /usr/bin/sync.real; touch /run/hang
+                printf '#!/bin/sh\\ngrep -qf /run/hang /var/lib/postgresql/15/.ha.regent/generation-work.json && touch /tmp/hangs && sleep 600\\nexec sync.real "$@"' >/usr/bin/sync
+                chmod 755 /usr/bin/sync""");
+
+        assertThat(n3.start(upgrade + " --max-pause 2", "").exitsWith(1)).contains("aborted", "not complete after 2 s");
+        assertThat(cluster.primary()).isSameAs(n1);
+
+        SetupProcess lost = loseIn("CONVERT", n1, n3, upgrade);
+        assertThat(lost.exitsWith(1)).contains("aborted", "n1 is no longer the leader");
+        Machine second = cluster.primary(cluster.except(n1));
+        second.sql("INSERT INTO kept VALUES (-1)");
+        n1.run("systemctl start pgregent");
+        assertAllHave(15, 1001);
+
+        Machine held = cluster.except(second).get(1);
+        System.out.println(
+                loseIn("INSTALL", second, n1, upgrade + " --hold " + held.name).succeeds());
+        assertThat(cluster.primary(cluster.except(second))).isSameAs(n1);
+        second.run("systemctl start pgregent");
+        held.run("systemctl restart pgregent");
+        n1.sql("INSERT INTO kept VALUES (-2)");
+        second.awaitTrue("count(*) = 1002 AND " + VERSION + " = 18 FROM kept");
+        held.await("regentctl explain", "keeps the former version");
+
+        System.out.println(
+                n1.start(cluster.page("upgrading.md").block("--back"), "main\n").succeeds());
+        assertThat(cluster.primary()).isSameAs(held);
+        assertAllHave(15, 1001);
+
+        // A standby that has not replayed the last WAL must not link its files.
+        n1.sql("SELECT pg_wal_replay_pause()");
+        held.sql("INSERT INTO kept VALUES (-3)");
+        assertThat(n1.run(upgrade + " --no-hold")).contains("n1 could not be upgraded in place");
+        assertAllHave(18, 1002);
+    }
+
+    private static SetupProcess loseIn(String step, Machine primary, Machine operator, String command)
+            throws Exception {
+        primary.run("rm -f /tmp/hangs; echo " + step + " >/run/hang");
+        SetupProcess running = operator.start(command, "");
+        running.awaitOutput("carrying out");
+        primary.await("test -e /tmp/hangs", "");
+        primary.powerOff();
+        primary.run(": >/run/hang");
+        return running;
+    }
+
+    private void assertAllHave(int version, int rows) throws Exception {
+        cluster.primary().sql("SELECT bt_index_check('kept_pkey', true)");
+        for (Machine machine : cluster.nodes()) {
+            machine.awaitTrue("count(*) = " + rows + " AND " + VERSION + " = " + version + " FROM kept");
+        }
+    }
+}
