@@ -133,6 +133,7 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                         + " is canceled. The cluster goes on with its data as it was.");
     }
 
+    /** A directory with a remark is a whole database, and may have commits that no other has, so the operator is always asked. */
     void discardFormer(boolean confirmed) throws CtlException {
         List<String> found = new ArrayList<>();
         for (Member member : state.members()) {
@@ -140,7 +141,9 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                     .forEach(directory -> found.add("  " + member.name() + ": " + directory));
         }
         found.forEach(command.terminal()::println);
-        if (!found.isEmpty() && !confirmed && !command.terminal().confirm("Delete these directories for good?")) {
+        if (!found.isEmpty()
+                && (!confirmed || found.stream().anyMatch(line -> line.endsWith(")")))
+                && !command.terminal().confirm("Delete these directories for good?")) {
             throw new CtlException.Aborted();
         }
         for (Member member : state.members()) {

@@ -78,6 +78,12 @@ final class UpgradeCommand extends CtlCommand {
             description = "Accept the loss of the logical slots that cannot be carried over.")
     private boolean dropSlots;
 
+    @Option(
+            names = "--trust-schema",
+            description =
+                    "Accept that pg_upgrade and its rehearsal can run the functions of ordinary users as a superuser.")
+    private boolean trustSchema;
+
     @Option(names = "--no-drain", description = "Disconnect clients instead of waiting for their transactions.")
     private boolean noDrain;
 
@@ -95,7 +101,7 @@ final class UpgradeCommand extends CtlCommand {
             description = "Return to the held standby's data. This discards all commits since the upgrade.")
     private boolean back;
 
-    @Option(names = "--force", description = "Do not ask for confirmation, except with --back.")
+    @Option(names = "--force", description = "Do not ask for confirmation, except before commits are discarded.")
     private boolean force;
 
     @Override
@@ -252,7 +258,7 @@ final class UpgradeCommand extends CtlCommand {
         Map<Member, Map<String, Object>> results = new LinkedHashMap<>();
         terminal().printError("Checking " + MemberSelection.names(dialog.state().members()));
         for (Member member : dialog.state().leaderFirst()) {
-            dialog.ask(member, "check", Map.of("version", version.orElseThrow()));
+            dialog.ask(member, "check", Map.of("version", version.orElseThrow(), "trust_schema", trustSchema));
         }
         Set<Object> shown = new HashSet<>(Set.of("Starting"));
         for (Member member : dialog.state().leaderFirst()) {
@@ -315,6 +321,9 @@ final class UpgradeCommand extends CtlCommand {
                                         megabytesUpTo(key, position),
                                         held.name(),
                                         now.version()));
+        terminal()
+                .println(
+                        "They need room for that, or else 'regentctl upgrade --finish'. Unlogged tables will be empty, and logical replication from or to this cluster must be synchronized anew.");
         dialog.confirmName();
         terminal()
                 .println(describe(

@@ -100,6 +100,16 @@ public record GenerationApi(
                                     .isPresent(),
                     held + " is not a standby that may be promoted: name another with --hold");
             require(
+                    settings.sync().isOn()
+                            || board.last()
+                                    .orElseThrow()
+                                    .node()
+                                    .postgres()
+                                    .sync()
+                                    .names()
+                                    .isEmpty(),
+                    "your own synchronous_standby_names may need the held standby: add --no-hold");
+            require(
                     settings.useSlots(),
                     "without postgresql.use_slots, nothing retains the WAL for a held standby: add --no-hold");
             require(
@@ -123,6 +133,9 @@ public record GenerationApi(
     private Map<String, Object> back(ClusterView cluster, Map<String, ?> request)
             throws PostgresException, DcsException, InterruptedException {
         require(cluster.change().names(Field.HELD, me), me + " no longer has the former version");
+        require(
+                !board.last().orElseThrow().settings().sync().strict(),
+                "commits would wait until a standby is cloned: first run 'regentctl edit-config -s synchronous_mode_strict=false'");
         GenerationKey key = requesting(Kind.BACK, cluster, request).with(Field.MEMBERS, me);
         Generation own = node.describeOwnData(key.change());
         require(
@@ -132,9 +145,12 @@ public record GenerationApi(
     }
 
     private Map<String, Object> finish(ClusterView cluster) throws PostgresException, DcsException {
+        // A standby that joins without a primary may be elected without the commits since the upgrade. Until the keys
+        // are reset, there are none.
         require(
-                !cluster.change().isUndecided(),
-                "the " + cluster.change().kind().description() + " is still running");
+                cluster.change().stage() == Stage.COMMITTED
+                        || !cluster.change().isUnderWay() && primaryOf(cluster).isPresent(),
+                "the held standby stays the way back until the new version has a primary: see 'regentctl health'");
         return write(cluster, cluster.change().with(Field.HELD, ""));
     }
 
@@ -158,10 +174,7 @@ public record GenerationApi(
                         Field.MEMBERS,
                         cluster.members().stream().map(MemberView::name).toList())
                 .with(
-                        Field.COORDINATOR,
-                        cluster
-                                .leaderMember()
-                                .filter(leader -> leader.isRunning() && leader.reportsPrimary())
+                        Field.COORDINATOR, primaryOf(cluster)
                                 .map(MemberView::name)
                                 .stream()
                                 .toList())
@@ -179,10 +192,7 @@ public record GenerationApi(
     private Map<String, Object> discardFormer(ClusterView cluster, Map<String, ?> request)
             throws PostgresException, IOException, InterruptedException {
         require(
-                !cluster.change().isUnderWay()
-                        && cluster.leaderMember()
-                                .filter(leader -> leader.isRunning() && leader.reportsPrimary())
-                                .isPresent(),
+                !cluster.change().isUnderWay() && primaryOf(cluster).isPresent(),
                 "the former data is kept until the new data has a primary: see 'regentctl health'");
         return node.handle(request);
     }
@@ -202,6 +212,10 @@ public record GenerationApi(
                         .written(),
                 "the cluster has changed meanwhile: repeat this command");
         return Map.of("key", next.fields());
+    }
+
+    private static Optional<MemberView> primaryOf(ClusterView cluster) {
+        return cluster.leaderMember().filter(leader -> leader.isRunning() && leader.reportsPrimary());
     }
 
     private static long number(Map<String, ?> request, String name) throws PostgresException {

@@ -257,8 +257,8 @@ final class FromBackup {
     /** Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one here. */
     static List<String> safe(List<String> rules) {
         List<String> kept = rules.stream()
-                .filter(rule ->
-                        Secrets.shown("pg_hba.conf", rule).equals(rule) && !rule.matches("host.*\\s\"?trust\\b.*"))
+                .filter(rule -> Secrets.shown("pg_hba.conf", rule).equals(rule)
+                        && !rule.matches("host\\w*(\\s+[^\\s#]+){3,}\\s+\"?trust\\b.*"))
                 .toList();
         if (kept.size() < rules.size()) {
             System.out.println(

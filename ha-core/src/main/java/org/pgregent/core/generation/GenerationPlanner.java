@@ -79,8 +79,24 @@ public record GenerationPlanner(Situation s) {
                         .toList();
     }
 
-    private int holdersNeeded() {
-        return Math.min(2, key().nodes(Field.MEMBERS).size());
+    /** Whether the cluster can go on with these holders. A clone takes long, and in strict mode commits would wait for it. */
+    private boolean suffice(List<NodeName> holders) {
+        NodeName primary = key().nodes(Field.COORDINATOR).stream().findFirst().orElse(s.me());
+        List<NodeName> all = key().nodes(Field.MEMBERS);
+        return holders.size() >= Math.min(2, all.size())
+                && (!s.settings().sync().strict()
+                        || synchronous(holders, primary) >= Math.min(1, synchronous(all, primary)));
+    }
+
+    private long synchronous(List<NodeName> names, NodeName primary) {
+        return names.stream()
+                .filter(name -> !name.equals(primary)
+                        && s.cluster()
+                                .member(name)
+                                .map(member -> !member.tags().noSync()
+                                        && !member.tags().noStream())
+                                .orElse(true))
+                .count();
     }
 
     /** Returns why the undecided change must be aborted. Every node asks this before it uses its former data again. */
@@ -102,17 +118,17 @@ public record GenerationPlanner(Situation s) {
         } else if (key.kind() == Kind.RESTORE
                 && key.number(Field.TIMELINE) <= s.memory().dcs().highestTimeline() + 1) {
             return Optional.of("there has been a promotion since the request");
+        } else if (key.kind() == Kind.BACK && iAm(Field.SOURCE) && !s.hasData()) {
+            return Optional.of(s.me() + " has lost the former data");
         } else if (key.stage() == Stage.CONVERTING && !isYoungerThan(key.pause())) {
             return Optional.of(
                     "the new data was not complete after " + key.pause().toSeconds() + " s");
         }
         // Once clients wait, a standby that fails is cloned later, if enough others remain.
-        long remaining = key.nodes(Field.MEMBERS).stream()
+        List<NodeName> remaining = key.nodes(Field.MEMBERS).stream()
                 .filter(name -> failureOf(name).isEmpty())
-                .count();
-        return key
-                .nodes(key.stage() == Stage.PREPARING || remaining < holdersNeeded() ? Field.MEMBERS : Field.SOURCE)
-                .stream()
+                .toList();
+        return key.nodes(key.stage() == Stage.PREPARING || !suffice(remaining) ? Field.MEMBERS : Field.SOURCE).stream()
                 .flatMap(name -> failureOf(name).stream())
                 .findFirst();
     }
@@ -126,7 +142,8 @@ public record GenerationPlanner(Situation s) {
         boolean leaderless = s.nobodyLeads()
                 && iAm(Field.SOURCE)
                 && FormerPrimary.checkDcsDataLoss(s).isEmpty()
-                && s.node().failsafe().acceptances().isEmpty();
+                && s.node().failsafe().acceptances().isEmpty()
+                && s.cluster().failsafeAdmits(s.me());
         boolean stopped = (s.iLead() || leaderless)
                 && s.postgres().isStopped()
                 && !s.busy()
@@ -142,10 +159,13 @@ public record GenerationPlanner(Situation s) {
         // Redundancy comes before the way back, unless the operator had only that choice.
         List<NodeName> held = key.nodes(Field.HOLD).stream()
                 .filter(name -> holders.contains(name)
-                        && (holders.size() > 2 || key.nodes(Field.MEMBERS).size() == 2))
+                        && (suffice(holders.stream()
+                                        .filter(other -> !other.equals(name))
+                                        .toList())
+                                || key.nodes(Field.MEMBERS).size() == 2))
                 .toList();
         return newData()
-                .filter(data -> stopped && !awaitsMember && holders.size() >= holdersNeeded())
+                .filter(data -> stopped && !awaitsMember && suffice(holders))
                 .map(data -> key.with(Field.STAGE, Stage.COMMITTED)
                         .with(Field.GENERATION, data)
                         .with(Field.HOLDERS, holders)
@@ -175,8 +195,7 @@ public record GenerationPlanner(Situation s) {
     public Optional<SyncView> firstSync() {
         SyncSettings settings = s.settings().sync();
         TreeSet<String> voters = firstStandbys().stream()
-                .filter(member -> !member.tags().noSync()
-                        && (s.cluster().failsafe().isEmpty() || s.cluster().failsafeAdmits(member.name())))
+                .filter(member -> !member.tags().noSync() && s.cluster().failsafeAdmits(member.name()))
                 .sorted(Comparator.comparing(member -> member.tags().noFailover()))
                 .limit(settings.isQuorum() && settings.nodeCount() > 0 ? Long.MAX_VALUE : settings.nodeCount())
                 .map(member -> member.name().value())
@@ -186,10 +205,18 @@ public record GenerationPlanner(Situation s) {
                 .filter(any -> settings.isOn());
     }
 
-    /** Whether the held standby's slot has retained as much WAL as it may, or for as long. */
+    /** Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that standby. */
     public boolean holdHasExpired() {
         return !key().nodes(Field.HELD).isEmpty()
-                && (s.now().wall().getEpochSecond() > key().number(Field.HELD_UNTIL)
+                && (s.settings().sync().strict()
+                                && synchronous(
+                                                s.cluster().members().stream()
+                                                        .map(MemberView::name)
+                                                        .filter(name -> !key().names(Field.HELD, name))
+                                                        .toList(),
+                                                s.me())
+                                        == 0
+                        || s.now().wall().getEpochSecond() > key().number(Field.HELD_UNTIL)
                         || s.postgres().wal().position().orElse(Lsn.ZERO).bytes() > key().number(Field.HELD_UNTIL_LSN));
     }
 

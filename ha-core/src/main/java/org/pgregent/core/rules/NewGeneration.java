@@ -193,6 +193,12 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
             return own.flatMap(any -> acquire().or(this::startStandby))
                     .or(() -> await("waiting for a leader that has the new data"));
         }
+        if (own.isPresent() && !s.cluster().failsafeAdmits(s.me())) {
+            return s.then(
+                    new Action.DeleteFailsafe(
+                            s.cluster().failsafe().orElseThrow().version()),
+                    because("the /failsafe key lists only nodes of the former generation"));
+        }
         if (own.isPresent() && s.postgres().sync().newClone()) {
             return s.busy()
                     ? await("waiting for the running task")
@@ -260,7 +266,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         } else if (serves && plan.holdHasExpired()) {
             return write(
                     key.with(Field.HELD, ""),
-                    "the held standby has reached its limit of time or WAL, and joins the cluster");
+                    "the held standby joins, because it has reached its limit of time or WAL, or commits need it");
         } else if (own.id() < plan.clustersId()
                 && own.work().isEmpty()
                 && s.postgres()
@@ -285,7 +291,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> acquire() {
-        return s.nobodyLeads() && s.leaseHasTime() && s.node().guard().allowsLeading()
+        return s.nobodyLeads()
+                        && s.leaseHasTime()
+                        && !s.node().tags().noFailover()
+                        && s.node().guard().allowsLeading()
                 ? s.then(new Action.AcquireLeadership(), because("acquiring the leader key"))
                 : Optional.empty();
     }

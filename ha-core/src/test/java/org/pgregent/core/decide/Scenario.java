@@ -19,6 +19,7 @@ import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.Floors.Floor;
+import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.HistoryEntry;
@@ -114,7 +115,7 @@ import org.pgregent.core.stop.Purpose;
  * failsafe key=n1,n2             see {@link FailsafeTokens}
  * </pre>
  *
- * <p>{@link SyncTokens} describes the tokens for synchronous replication.
+ * <p>{@link SyncTokens} describes the tokens for synchronous replication, and {@link GenerationTokens} those for restores and upgrades.
  */
 final class Scenario {
 
@@ -129,6 +130,7 @@ final class Scenario {
     private Tokens cluster = new Tokens("");
     private Tokens node = new Tokens("stopped");
     private Tokens memory = new Tokens("");
+    private Optional<Versioned<GenerationKey>> generation = Optional.empty();
     private Tokens peers = new Tokens("");
     private FailsafeTokens failsafe = new FailsafeTokens(Map.of());
 
@@ -177,6 +179,7 @@ final class Scenario {
                 case "settings" -> scenario.settings(new Tokens(rest));
                 case "memory" -> scenario.memory = new Tokens(rest);
                 case "failsafe" -> scenario.failsafe = new FailsafeTokens(new Tokens(rest).tokens);
+                case "generation" -> scenario.generation = Optional.of(GenerationTokens.key(new Tokens(rest).tokens));
                 case "peers" -> scenario.peers = new Tokens(rest);
                 case "without", "announcement" -> {}
                 default -> throw new IllegalArgumentException("not understood: " + line);
@@ -284,6 +287,7 @@ final class Scenario {
                         new Floors(List.of(new Floor(new Timeline(1), lsn, lsn, true)), 0).fields()));
         if (w.has("pgregent")) {
             fields.put("regent_version", "1");
+            fields.put(GenerationView.FIELD, GenerationTokens.view(w).fields());
         }
         w.number("tl").ifPresent(t -> fields.put("timeline", t));
         return new MemberView(new NodeName(name), fields, Optional.of("lease-" + name), "v-" + name);
@@ -315,7 +319,7 @@ final class Scenario {
                 failsafe.key(),
                 cluster.get("history").map(Scenario::history),
                 cluster.get("drain").map(leader -> new Versioned<>(new DrainKey(leader, DRAIN_TIMEOUT), "v-drain")),
-                Optional.empty(),
+                generation,
                 evidence(),
                 false);
         return cluster.has("unreachable") ? view.unreachable("the store does not answer") : view;
@@ -469,7 +473,7 @@ final class Scenario {
                 membership(),
                 failsafe.view(),
                 clients(),
-                GenerationView.NONE);
+                GenerationTokens.view(node));
     }
 
     private ClientsView clients() {
@@ -818,7 +822,7 @@ final class Scenario {
         Optional<PlannedStop> progress = memory.get("handover")
                 .map(text -> text.split("/"))
                 .map(parts -> new PlannedStop(
-                        Purpose.SWITCHOVER,
+                        memory.has("replacing") ? Purpose.NEW_GENERATION : Purpose.SWITCHOVER,
                         Phase.valueOf(parts[0]),
                         "v-failover",
                         NOW - seconds(parts.length > 2 ? parts[2] : "1s").toNanos(),

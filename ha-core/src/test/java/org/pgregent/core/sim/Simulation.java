@@ -226,7 +226,9 @@ final class Simulation {
 
     private void heal(SimCluster cluster) {
         cluster.faults().healAll();
-        cluster.operator().emptyForeignDataDirectories();
+        if (!replacesData) {
+            cluster.operator().emptyForeignDataDirectories();
+        }
         boolean[] resumed = {false};
         cluster.operator().resumeCarefully(() -> resumed[0] = true);
         while (!resumed[0]

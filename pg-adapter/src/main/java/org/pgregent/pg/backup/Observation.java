@@ -30,7 +30,7 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
                 .isPresent();
     }
 
-    Optional<String> restoreCommand(PgConfig config) {
+    public Optional<String> restoreCommand(PgConfig config) {
         return backup().map(own -> own.command(config, "archive-get %f %p"))
                 .or(() -> Optional.ofNullable(config.recoveryConf().get("restore_command")))
                 .or(() -> Optional.ofNullable(new DynamicConfig(settings.dynamic())

@@ -25,6 +25,7 @@ import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
+import org.slf4j.LoggerFactory;
 
 /** Carries out the steps of a change of generation on this node. They block, and run one at a time. */
 public final class GenerationSteps {
@@ -91,6 +92,15 @@ public final class GenerationSteps {
             }
             case INSTALL, SET_ASIDE -> {
                 server.requireStopped();
+                if (Upgrade.hasRunSinceTheGate(data)) {
+                    LoggerFactory.getLogger(GenerationSteps.class)
+                            .warn(
+                                    "The former data has run since the upgrade, so the new data is discarded, and this node will be cloned");
+                    // An interrupted removal must not leave something that could be installed.
+                    Files.deleteIfExists(data.directory().resolve("global/pg_control"));
+                    data.remove();
+                    return Optional.empty();
+                }
                 if (work.step() == Step.INSTALL) {
                     restores.retireCopy(data.directory());
                 }
@@ -148,6 +158,7 @@ public final class GenerationSteps {
         } else {
             upgrade.requireCheckpoint(data, key, "shut down in recovery");
             fetch(cluster, progress);
+            upgrade.requireSameChecksums(data, next);
         }
         AtomicFiles.write(data.directory().resolve(Upgrade.NEEDS_ANALYZE), "", AtomicFiles.modeIn(data.directory()));
         return data.complete(key.change(), next);

@@ -37,7 +37,8 @@ record Installation(NewData data, Path journals) {
     void run(long change, boolean withNewData) throws PostgresException, IOException, InterruptedException {
         Path journal = journals.resolve("unfinished");
         // The previous agent may have died between the last rename and its record of that.
-        if (Files.notExists(journal) && Files.exists(withNewData ? data.directory() : data.live())) {
+        if (Files.notExists(journal)
+                && Files.exists(withNewData ? data.directory().resolve("global/pg_control") : data.live())) {
 
             AtomicFiles.createPrivateDirectory(journals);
             AtomicFiles.write(
@@ -80,7 +81,7 @@ record Installation(NewData data, Path journals) {
     }
 
     /** The data directory leaves first and arrives last, so that it is never complete with another generation's tablespace. */
-    private List<List<String>> plan(String suffix, boolean withNewData)
+    List<List<String>> plan(String suffix, boolean withNewData)
             throws PostgresException, IOException, InterruptedException {
         List<List<String>> lines = new ArrayList<>();
         Path live = data.live();

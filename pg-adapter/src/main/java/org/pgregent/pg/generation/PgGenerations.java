@@ -205,6 +205,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
 
     /** Describes this node's stopped data as the given generation. Blocks. */
     public Generation describeOwnData(long id) throws PostgresException, InterruptedException {
+        Optional<String> mismatch = steps.upgrade.programs.versionMismatch(config.dataDir());
+        if (mismatch.isPresent()) {
+            throw new PostgresException(mismatch.get() + ": correct postgresql.bin_dir on this node");
+        }
         return Generation.of(
                 id,
                 PgVersions.ofDataDirectory(config.dataDir()),
@@ -232,7 +236,9 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 int version = (int) Manifest.number(request, "version");
                 Observation now = seen.orElseThrow(() -> new PostgresException("its agent has just started"));
                 return check.start("check for version " + version, progress -> {
-                    checked = new UpgradeCheck(steps.upgrade, now, version).run(progress);
+                    checked = new UpgradeCheck(
+                                    steps.upgrade, now, version, Boolean.TRUE.equals(request.get("trust_schema")))
+                            .run(progress);
                     return "The check for version " + version + " has ended.";
                 });
             }
@@ -269,6 +275,9 @@ public final class PgGenerations implements Generations, AutoCloseable {
                         former.resolve("pg_wal/archive_status").toFile().list())
                 .flatMap(Stream::of)
                 .anyMatch(name -> name.matches("\\w{24}\\.ready"));
-        return former + (waits ? " (has WAL that is not archived)" : "");
+        return former
+                + (Files.notExists(former.resolve("global/pg_control"))
+                        ? ""
+                        : waits ? " (a whole database, with WAL that is not archived)" : " (a whole database)");
     }
 }

@@ -68,6 +68,7 @@ record PgUpgrade(
             throws PostgresException, IOException, InterruptedException {
         Path rules = work.resolve("hba");
         AtomicFiles.write(rules, "local all all trust\n", AtomicFiles.PRIVATE_FILE);
+        // A subscription would write with transaction IDs that the new data assigns again.
         List<String> options = new ArrayList<>(List.of(
                 "--hba_file=" + rules,
                 "--synchronous_standby_names=",
@@ -76,6 +77,7 @@ record PgUpgrade(
                 "--ssl=off",
                 "--logging_collector=off",
                 "--log_destination=stderr",
+                "--max_logical_replication_workers=0",
                 "--jit=off"));
         options.addAll(formerOptions);
         Commands.Result result = run(

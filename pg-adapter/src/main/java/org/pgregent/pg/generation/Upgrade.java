@@ -27,6 +27,7 @@ import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.VersionedBinDir;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
+import org.slf4j.LoggerFactory;
 
 /** This node's steps in a major upgrade. They block, and run one at a time. */
 public final class Upgrade {
@@ -34,6 +35,7 @@ public final class Upgrade {
     static final String NEEDS_ANALYZE = "pgregent.analyze";
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final String FORMER_CONTROL = "pg_control.former";
     private static final String HIDDEN_SLOTS = "pg_replslot.hidden";
 
     /** pg_control records most of these, and a standby does not start with less. */
@@ -157,7 +159,14 @@ public final class Upgrade {
         if (PgVersions.ofDataDirectory(data.live()) >= 15) {
             options.add("--archive_library=");
         }
-        tool.convert(data.live(), data.directory(), options, progress);
+        try {
+            tool.convert(data.live(), data.directory(), options, progress);
+        } catch (PostgresException e) {
+            // The reason can quote the database's content, so it stays out of the DCS.
+            LoggerFactory.getLogger(Upgrade.class).warn("{}", e.getMessage());
+            throw new PostgresException(
+                    "pg_upgrade has failed; 'regentctl logs " + files.config().name() + "' says why", e);
+        }
         repair(data);
         for (Path entry : NewData.list(data.directory())) {
             if (!Installation.OF_THE_DATABASE
@@ -187,6 +196,27 @@ public final class Upgrade {
             throw new PostgresException("its data is %s at %s, but the primary has stopped at %s"
                     .formatted(own.state(), found, key.text(Field.CHECKPOINT)));
         }
+    }
+
+    /** Completes the gate once the standby has the new control file, and records the state that has passed it. */
+    void requireSameChecksums(NewData data, Programs next) throws PostgresException, IOException, InterruptedException {
+        String line = "Data page checksum version";
+        if (new ControlData(programs, data.live())
+                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
+                        .number(line)
+                != new ControlData(next, data.directory())
+                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
+                        .number(line)) {
+            throw new PostgresException("data_checksums differs from the primary's");
+        }
+        Files.copy(data.live().resolve("global/pg_control"), data.directory().resolve(FORMER_CONTROL));
+    }
+
+    /** Whether somebody has started a held standby, which changes the files that the new data shares. */
+    static boolean hasRunSinceTheGate(NewData data) throws IOException {
+        Path then = data.directory().resolve(FORMER_CONTROL);
+        Path now = data.live().resolve("global/pg_control");
+        return Files.exists(then) && Files.exists(now) && Files.mismatch(then, now) >= 0;
     }
 
     /** Makes the former data usable again, wherever pg_upgrade was interrupted. That is safe because the new data has had no client. */

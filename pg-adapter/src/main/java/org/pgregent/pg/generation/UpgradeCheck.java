@@ -7,6 +7,7 @@ import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -16,10 +17,14 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.backup.RecoveryServer;
 import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.ArchiveCommand;
+import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.ServerLog;
 
 /** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
 final class UpgradeCheck {
@@ -33,10 +38,18 @@ final class UpgradeCheck {
             SELECT 'there are prepared transactions: commit them or roll them back' FROM pg_prepared_xacts
             UNION SELECT 'the database ' || datname || ' allows no connections: allow them, or drop it' FROM pg_database
               WHERE datname <> 'template0' AND (NOT datallowconn OR datconnlimit = -2)
+            UNION SELECT 'the subscription ' || subname || ' would lose its position, which survives only from version 17 on: drop it, and create it anew afterwards'
+              FROM pg_subscription WHERE current_setting('server_version_num')::int < 170000
             UNION SELECT 'template0 allows connections: disallow them' FROM pg_database WHERE datname = 'template0' AND datallowconn
             UNION SELECT 'WAL has been waiting for the archiver for a minute: repair archive_command' FROM pg_ls_archive_statusdir()
               WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'""";
 
+    /** PostgreSQL calls such functions and constraints while a superuser restores the schema. */
+    private static final String OWNERS_OF_CODE = """
+            SELECT DISTINCT rolname FROM pg_roles WHERE NOT rolsuper AND oid IN (
+              SELECT proowner FROM pg_proc UNION SELECT typowner FROM pg_type JOIN pg_constraint ON contypid = pg_type.oid)""";
+
+    private final boolean trustsSchema;
     private final Upgrade upgrade;
     private final Observation seen;
     private final int version;
@@ -45,7 +58,8 @@ final class UpgradeCheck {
     private final Set<String> notes = new LinkedHashSet<>();
     private final Map<String, Object> result = new TreeMap<>(Map.of("obstacles", obstacles, "notes", notes));
 
-    UpgradeCheck(Upgrade upgrade, Observation seen, int version) {
+    UpgradeCheck(Upgrade upgrade, Observation seen, int version, boolean trustsSchema) {
+        this.trustsSchema = trustsSchema;
         this.upgrade = upgrade;
         this.seen = seen;
         this.version = version;
@@ -129,6 +143,14 @@ final class UpgradeCheck {
                 upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
             libraries.addAll(upgrade.query(
                     database, "SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384"));
+            List<String> owners =
+                    trustsSchema || !seen.postgres().isPrimary() ? List.of() : upgrade.query(database, OWNERS_OF_CODE);
+            if (!owners.isEmpty()) {
+                obstacles.add(
+                        "any pg_upgrade, and also its rehearsal, runs functions and domain constraints as a superuser, and "
+                                + owners + " own some in the database " + database
+                                + ": if you trust that code, add --trust-schema");
+            }
             bytes += Long.parseLong(upgrade.query(database, SCHEMA_BYTES).get(0));
             for (String extension :
                     upgrade.query(database, "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'")) {
@@ -184,12 +206,65 @@ final class UpgradeCheck {
                             .isSuccess()) {
                 obstacles.add("this pgBackRest does not know version " + version + ": install a later one");
             }
+            // pgBackRest keeps the versions apart by itself.
+            Optional<String> fetch =
+                    seen.restoreCommand(config).filter(any -> seen.backup().isEmpty());
+            if (fetch.isPresent()
+                    && ArchiveCommand.run(
+                                    fetch.get(),
+                                    next,
+                                    "00000002.history",
+                                    "fetched",
+                                    Deadline.in(Duration.ofMinutes(1)))
+                            .isSuccess()
+                    && !fetch.get().contains("pgbackrest")) {
+                obstacles.add(
+                        "restore_command would give the new version the former one's timelines, and no standby would start: remove it for now, or give each version its own archive, as with $(cat PG_VERSION) in the path");
+            }
+            tryStart(tool, next);
             if (seen.postgres().isPrimary()) {
                 rehearse(tool, next, progress);
             }
         } finally {
             clear(tool);
         }
+    }
+
+    /** Only a start reads pg_hba.conf, the certificates and the libraries, and the next one is after the commit. */
+    private void tryStart(PgUpgrade tool, Path next) throws PostgresException, IOException, InterruptedException {
+        StringBuilder text = new StringBuilder();
+        tool.carried().forEach((name, value) -> ConfFile.appendLine(text, name, value));
+        upgrade
+                .query(
+                        "SELECT name || '=' || setting FROM pg_settings WHERE name ~ '^(ssl|hba_file|ident_file)' AND setting <> '' AND (source <> 'default' OR name ~ '_file$')")
+                .stream()
+                .map(line -> line.split("=", 2))
+                .forEach(pair -> ConfFile.appendLine(
+                        text,
+                        pair[0],
+                        pair[0].matches(".*_(file|dir)")
+                                ? config.dataDir().resolve(pair[1]).toString()
+                                : pair[1]));
+        Map.of("listen_addresses", "", "unix_socket_directories", tool.work().toString(), "fsync", "off")
+                .forEach((name, value) -> ConfFile.appendLine(text, name, value));
+        Path file = Files.writeString(tool.work().resolve("start.conf"), text);
+        Path log = tool.work().resolve("start.log");
+        if (!tool.run(
+                        List.of(
+                                tool.next().find("pg_ctl"),
+                                "start",
+                                "-D",
+                                next,
+                                "-l",
+                                log,
+                                "-o",
+                                BackupSettings.quoted(List.of("--config_file=" + file))),
+                        line -> {})
+                .isSuccess()) {
+            obstacles.add("version " + version + " does not start with this node's settings: correct them. "
+                    + new ServerLog(log, next).tail().replaceFirst(" \\(more in .*", ""));
+        }
+        server(tool, "new").stop("fast");
     }
 
     /** pg_upgrade --check does not restore the schema, which is where a real run fails and spends its time. */

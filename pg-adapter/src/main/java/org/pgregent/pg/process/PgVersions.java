@@ -1,6 +1,8 @@
 package org.pgregent.pg.process;
 
 import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -64,7 +66,7 @@ public enum PgVersions {
     public static int ofDataDirectory(Path dataDir) throws PostgresException {
         Path file = dataDir.resolve("PG_VERSION");
         try {
-            String text = Files.readString(file).trim();
+            String text = readStart(file).trim();
             int major = Integer.parseInt(text.contains(".") ? text.substring(0, text.indexOf('.')) : text);
             if (major < OLDEST) {
                 throw new PostgresException("the data directory " + dataDir + " belongs to PostgreSQL " + text
@@ -75,6 +77,16 @@ public enum PgVersions {
             throw new PostgresException("cannot read " + file + ": " + e.getMessage(), e);
         } catch (NumberFormatException e) {
             throw new PostgresException(file + " does not contain a version number", e);
+        }
+    }
+
+    /** Root calls this too, so a pipe or a device in the file's place must not hold it up. */
+    private static String readStart(Path file) throws IOException {
+        if (Files.exists(file) && !Files.isRegularFile(file)) {
+            throw new IOException(file + " is not a regular file");
+        }
+        try (InputStream in = Files.newInputStream(file)) {
+            return new String(in.readNBytes(16), StandardCharsets.US_ASCII);
         }
     }
 }

@@ -55,9 +55,17 @@ class MajorUpgradeIT {
             machine.sql("ALTER SYSTEM SET work_mem = '7MB'; SELECT pg_reload_conf()");
         }
 
-        primary.sql("CREATE TABLE odd (f regproc); ALTER SYSTEM SET vacuum_defer_cleanup_age = 1");
+        primary.sql(
+                "CREATE FUNCTION own() RETURNS int IMMUTABLE RETURN 1; ALTER FUNCTION own OWNER TO app; CREATE SUBSCRIPTION fed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)");
         assertThat(n1.start(page.block("--check"), "").exitsWith(1))
-                .contains("odd.f", "vacuum_defer_cleanup_age", "--drop-logical-slots");
+                .contains("[app] own some", "subscription fed")
+                .doesNotContain("Copying the schema");
+        cluster.node(2).run("echo 'hostssl all all all md5 clientcert=1' >>/var/lib/postgresql/15/ha/pg_hba.conf");
+        primary.sql(
+                "DROP SUBSCRIPTION fed; DROP FUNCTION own; CREATE TABLE odd (f regproc); ALTER SYSTEM SET vacuum_defer_cleanup_age = 1");
+        assertThat(n1.start(page.block("--check"), "").exitsWith(1))
+                .contains("odd.f", "n2: version 18 does not start", "vacuum_defer_cleanup_age", "--drop-logical-slots");
+        cluster.node(2).run("sed -i /clientcert/d /var/lib/postgresql/15/ha/pg_hba.conf");
         primary.sql("DROP TABLE odd; ALTER SYSTEM RESET vacuum_defer_cleanup_age");
         assertThat(n1.start("regentctl upgrade --new-version 25", "").exitsWith(1))
                 .contains("n3: PostgreSQL 25 is not in /usr/lib/postgresql/25/bin");
@@ -153,6 +161,15 @@ class MajorUpgradeIT {
         held.sql("INSERT INTO kept VALUES (-3)");
         assertThat(n1.run(upgrade + " --no-hold")).contains("n1 could not be upgraded in place");
         assertAllHave(18, 1002);
+
+        // Nor must a held standby that somebody has started meanwhile.
+        n1.run(upgrade.replace("18", "19") + " --hold n1");
+        n1.run(
+                "systemctl stop pgregent; for action in start promote stop; do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D /var/lib/postgresql/15/ha -l /tmp/log; done; systemctl start pgregent");
+        n1.await("regentctl explain", "keeps the former version");
+        n1.start("regentctl upgrade --finish", "y\ny\n").succeeds();
+        n1.run("grep 'has run since the upgrade' /run/agent.log");
+        assertAllHave(19, 1002);
     }
 
     private static SetupProcess loseIn(String step, Machine primary, Machine operator, String command)

@@ -1,0 +1,70 @@
+package org.pgregent.it.benchmark;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.time.Duration;
+import java.util.Map;
+import org.pgregent.it.ClusterHarness;
+import org.pgregent.it.GenerationOnEveryDcsIT;
+import org.pgregent.it.InitMachines;
+import org.pgregent.launcher.demo.DemoNode;
+
+/** Measures the longest wait of a client in a major upgrade. Run by {@code bin/bench upgrade}. */
+final class UpgradeBenchmark {
+    private UpgradeBenchmark() {}
+
+    /** Each argument is TABLES:MEGABYTES. */
+    public static void main(String[] arguments) throws Exception {
+        String template = GenerationOnEveryDcsIT.install(18).replace("18", "{major_version}");
+        for (String argument : arguments) {
+            String[] size = argument.split(":", 2);
+            try (InitMachines machines = new InitMachines("upgrade-benchmark")) {
+                ClusterHarness harness = machines.harness;
+                for (DemoNode node : harness.nodes()) {
+                    harness.edit(node, config -> {
+                        config.put("postgresql", Map.of("bin_dir_template", template));
+                        return config;
+                    });
+                    harness.signalAgent(node, "HUP");
+                }
+                DemoNode primary = machines.awaitOk();
+                for (int table = 0; table < Integer.parseInt(size[0]); table += 50) {
+                    harness.execute(
+                            primary,
+                            "DO $$ BEGIN FOR i IN %s..%s LOOP EXECUTE format('CREATE TABLE t%%s (id serial PRIMARY KEY, body text)', i); END LOOP; END $$"
+                                    .formatted(table, table + 49));
+                }
+                // Four such rows fill a page.
+                for (int megabytes = 0; megabytes < Integer.parseInt(size[1]); megabytes += 10) {
+                    harness.execute(
+                            primary,
+                            "INSERT INTO t" + megabytes / 10 % 50
+                                    + " (body) SELECT repeat('x', 1900) FROM generate_series(1, 5120)");
+                }
+                DemoNode operator = machines.awaitOk();
+                StringBuilder output = new StringBuilder();
+                Duration wait = machines.assertNoFailureDuring(harness.nodes(), () -> {
+                    Process upgrade = new ProcessBuilder(
+                                    "../../bin/regentctl",
+                                    "-c",
+                                    operator.configFile().toString(),
+                                    "upgrade",
+                                    "--new-version",
+                                    "18",
+                                    "--force")
+                            .redirectErrorStream(true)
+                            .start();
+                    upgrade.inputReader().lines().forEach(output::append);
+                    assertThat(output).contains("runs PostgreSQL 18").doesNotContain("is cloned");
+                    harness.execute(operator, "SELECT pg_sleep(1)");
+                });
+                System.out.printf(
+                        "%s tables, %s MB: predicted %s s, longest wait %.1f s%n",
+                        size[0],
+                        size[1],
+                        output.toString().replaceFirst(".*pause for about (\\d+).*", "$1"),
+                        wait.toMillis() / 1000.0);
+            }
+        }
+    }
+}
