@@ -174,10 +174,8 @@ public record GenerationApi(
                         Field.MEMBERS,
                         cluster.members().stream().map(MemberView::name).toList())
                 .with(
-                        Field.COORDINATOR, primaryOf(cluster)
-                                .map(MemberView::name)
-                                .stream()
-                                .toList())
+                        Field.COORDINATOR,
+                        primaryOf(cluster).map(MemberView::name).stream().toList())
                 .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
                 .with(Field.NO_DRAIN, Boolean.FALSE.equals(request.get("drain")) ? "true" : "");
     }

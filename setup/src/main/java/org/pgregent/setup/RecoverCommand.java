@@ -25,6 +25,7 @@ import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.pg.process.GenerationFile;
 import picocli.CommandLine.Command;
 
 @Command(
@@ -79,6 +80,16 @@ public final class RecoverCommand extends SetupCommand {
         others.remove(name);
         Map<Path, String> files = withNewSecret();
         requireAlone(config, others);
+        String work =
+                config.stateDir().orElseThrow().resolve(GenerationFile.WORK).toString();
+        boolean held = postgres()
+                        .run(List.of("grep", "-q", "\"HOLD\"", work), new byte[0])
+                        .code()
+                == 0;
+        if (held) {
+            System.out.println(
+                    "This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION, and has no commit since the upgrade.");
+        }
         confirm(config, server, evidence, others.keySet());
         requireAlone(config, others);
 
@@ -86,6 +97,14 @@ public final class RecoverCommand extends SetupCommand {
         Map<String, Object> dynamic = new TreeMap<>(server.dynamicConfiguration());
         if (dynamic.keySet().removeAll(Set.of("pause", STRICT))) {
             server.saveDynamicConfiguration(dynamic);
+        }
+        // The agent then undoes the upgrade, like one that was never committed.
+        if (held
+                && postgres()
+                                .run(List.of("sed", "-i", "s/\"HOLD\"/\"CONVERT\"/", work), new byte[0])
+                                .code()
+                        != 0) {
+            throw new SetupException("cannot change " + work + ": free some space, and repeat this command");
         }
         NodeRotation.eraseQuorum(config, Optional.empty());
         // The list goes last, so that an interruption never leaves a quorum of one with the former secret.

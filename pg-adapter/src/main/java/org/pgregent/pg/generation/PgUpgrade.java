@@ -133,7 +133,7 @@ record PgUpgrade(
     Commands.Result run(List<?> command, Consumer<String> onLine) throws PostgresException, InterruptedException {
         Map<String, String> environment = new HashMap<>(Commands.C_LOCALE);
         environment.put("PGOPTIONS", Connections.SESSION_OPTIONS + "0");
-        return Commands.run(
+        Commands.Result result = Commands.run(
                 Stream.of(List.of("env", "-C", work), RecoveryServer.BOUND, command)
                         .flatMap(List::stream)
                         .map(String::valueOf)
@@ -141,5 +141,6 @@ record PgUpgrade(
                 orphans.marked(environment),
                 Deadline.in(NewData.UNLIMITED),
                 onLine);
+        return new Commands.Result(command.get(0).toString(), result.exitCode(), result.lines());
     }
 }

@@ -77,6 +77,10 @@ final class UpgradeCheck {
             obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
             checkServer(present);
             PgUpgrade tool = upgrade.tool(version, "rehearsal");
+            if (tool.work().resolve(".s.PGSQL.50432").toString().length() > 107) {
+                throw new PostgresException(
+                        tool.work() + " is too long a path for a socket: use a shorter regent.state_dir");
+            }
             new ParameterCheck(upgrade.files, tool.next())
                     .errorsInFiles()
                     .forEach(

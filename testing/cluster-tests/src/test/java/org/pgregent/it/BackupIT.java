@@ -38,6 +38,13 @@ class BackupIT {
                 .contains("Restorable from", "differential", "The drill has passed");
         n1.await(HEALTH, "^OK.*lost.\n$");
 
+        primary.run(
+                "cd /var/lib/pgbackrest/backup; cp -a main /tmp; mount -t tmpfs -o size=$(($(du -sm main | cut -f1) + 1))m none main; cp -a /tmp/main .");
+        assertThat(fails(primary, "regentctl backup now --full")).contains("No space left");
+        n1.await(HEALTH, "^DEGRADED.*Backups fail");
+        primary.run("umount /var/lib/pgbackrest/backup/main; regentctl backup now --full");
+        n1.await("curl -sk https://" + n1.address + ":8008/metrics", "pgregent_backup_timestamp_seconds\\S* [1-9]");
+
         // A copy that replayed this would write its old pages into the live tablespace.
         cluster.onAll("install -d -o postgres /var/lib/postgresql/space");
         String time = primary.sql(

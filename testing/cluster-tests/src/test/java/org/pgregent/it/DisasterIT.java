@@ -74,11 +74,13 @@ class DisasterIT {
         n1.start(page.block("--discard-former"), "y\n").succeeds();
         cluster.onAll("test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
 
-        // No node can start any more, so there is no leader either.
+        // No node can start any more.
         n1.run("regentctl backup now");
         cluster.onAll("systemctl stop pgregent; rm /var/lib/postgresql/15/ha/global/pg_control", n1);
         cluster.onAll("systemctl start pgregent");
-        n2.await("regentctl list -f tsv | grep -vc Leader", "4");
+        for (Machine machine : cluster.nodes()) {
+            machine.await("cat /run/agent.log", "system ID is invalid");
+        }
         n2.start("regentctl restore --replace-cluster --to latest", "main\n").succeeds();
         assertThat(cluster.primary().sql("SELECT sum(id) FROM orders")).isEqualTo("3");
         cluster.primary()
@@ -163,7 +165,7 @@ class DisasterIT {
                         "CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space'; CREATE TABLE orders (id int PRIMARY KEY) TABLESPACE space");
     }
 
-    private static void join(SetupProcess inviting, List<Machine> machines) throws Exception {
+    static void join(SetupProcess inviting, List<Machine> machines) throws Exception {
         List<SetupProcess> joining = new ArrayList<>();
         String token = inviting.token();
         for (Machine machine : machines) {

@@ -52,8 +52,9 @@ public class GenerationOnEveryDcsIT {
                 .get(name);
         ClusterHarness.run("flock", "/run/lock/pgregent-guides", "../../bin/dev/install-test-tools", "guides");
         String template = install(18).replace("18", "{major_version}");
+        // The name is short, because the path of a socket in the state directory is limited to 107 bytes.
         try (ExternalDcs dcs = contract.open(tempDir);
-                ClusterHarness harness = ClusterHarness.create("gen-" + name, 2, DcsClusterContract.TIMERS)
+                ClusterHarness harness = ClusterHarness.create(name.substring(0, 1), 2, DcsClusterContract.TIMERS)
                         .withDcs(dcs.section(), dcs.settings())
                         .withPostgres(Path.of(install(13)))
                         .withDynamic(

@@ -22,7 +22,7 @@ class MajorUpgradeIT {
     @RegisterExtension
     final GuideCluster cluster = new GuideCluster(false);
 
-    private void create() throws Exception {
+    private void installPrograms() throws Exception {
         Path tools = Path.of(InitFiles.currentPgBouncer()).getParent();
         cluster.onAll("ln -sf " + tools + "/pgbackrest /usr/bin; ln -sf " + tools
                 + "/pgbouncer /usr/sbin; install -d -o postgres /var/lib/postgresql/space");
@@ -30,6 +30,10 @@ class MajorUpgradeIT {
             cluster.onAll("[ -e /usr/lib/postgresql/" + other + " ] || ln -s "
                     + Path.of(cluster.installTools("--postgres", other)).getParent() + " /usr/lib/postgresql/" + other);
         }
+    }
+
+    private void create() throws Exception {
+        installPrograms();
         cluster.create(15, "");
         cluster.node(1).sql("""
                 CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;
@@ -146,10 +150,10 @@ class MajorUpgradeIT {
                 loseIn("INSTALL", second, n1, upgrade + " --hold " + held.name).succeeds());
         assertThat(cluster.primary(cluster.except(second))).isSameAs(n1);
         second.run("systemctl start pgregent");
-        held.run("systemctl restart pgregent");
+        held.run("systemctl stop pgregent; : >/run/agent.log; systemctl start pgregent");
         n1.sql("INSERT INTO kept VALUES (-2)");
         second.awaitTrue("count(*) = 1002 AND " + VERSION + " = 18 FROM kept");
-        held.await("regentctl explain", "keeps the former version");
+        held.await("cat /run/agent.log", "keeps the former version");
 
         System.out.println(
                 n1.start(cluster.page("upgrading.md").block("--back"), "main\n").succeeds());
@@ -165,8 +169,8 @@ class MajorUpgradeIT {
         // Nor must a held standby that somebody has started meanwhile.
         n1.run(upgrade.replace("18", "19") + " --hold n1");
         n1.run(
-                "systemctl stop pgregent; for action in start promote stop; do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D /var/lib/postgresql/15/ha -l /tmp/log; done; systemctl start pgregent");
-        n1.await("regentctl explain", "keeps the former version");
+                "systemctl stop pgregent; for action in start promote stop; do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D /var/lib/postgresql/15/ha -l /tmp/log; done; : >/run/agent.log; systemctl start pgregent");
+        n1.await("cat /run/agent.log", "keeps the former version");
         n1.start("regentctl upgrade --finish", "y\ny\n").succeeds();
         n1.run("grep 'has run since the upgrade' /run/agent.log");
         assertAllHave(19, 1002);
@@ -188,5 +192,29 @@ class MajorUpgradeIT {
         for (Machine machine : cluster.nodes()) {
             machine.awaitTrue("count(*) = " + rows + " AND " + VERSION + " = " + version + " FROM kept");
         }
+    }
+
+    @Test
+    void anAdoptedServerIsUpgradedAndOnlyItsHeldStandbySurvives() throws Exception {
+        installPrograms();
+        Machine n1 = cluster.node(1);
+        Machine n3 = cluster.node(3);
+        n1.run("pg_createcluster --start --locale C.UTF-8 --logfile /tmp/log 15 main");
+        n1.sql("CREATE TABLE kept AS SELECT 1 AS id");
+        DisasterIT.join(n1.start("regent init --adopt --yes --address " + n1.address, ""), cluster.except(n1));
+        assertThat(n3.run("regentctl upgrade --new-version 18 --force --hold n3"))
+                .contains("NEVER PURGE", "runs PostgreSQL 18");
+        n1.sql("INSERT INTO kept VALUES (2)");
+        cluster.node(2).awaitTrue("sum(id) = 3 FROM kept");
+
+        for (Machine lost : cluster.except(n3)) {
+            lost.powerOff();
+        }
+        n3.await(HEALTH, "regent recover");
+        long began = System.nanoTime();
+        assertThat(n3.start("regent recover", "main\n").succeeds()).contains("FORMER VERSION");
+        GuideCluster.printTime("recovering the last machine", began);
+        assertThat(n3.sql("INSERT INTO kept VALUES (4); SELECT sum(id), " + VERSION + " FROM kept"))
+                .isEqualTo("5|15");
     }
 }
