@@ -43,6 +43,7 @@ import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.generation.GenerationSteps;
 import org.pgregent.pg.generation.PgGenerations;
+import org.pgregent.pg.generation.ReplacedServer;
 import org.pgregent.pg.generation.Upgrade;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.Observer;
@@ -108,11 +109,9 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final WalSenders senders;
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
+    private final ReplacedServer replaced;
 
     private volatile PgConfig.Directories directories;
-
-    /** The last view before pg_upgrade began. Its servers accept no clients, so the agent must leave them alone. */
-    private volatile Optional<PostgresView> frozen = Optional.empty();
 
     /** The generation that the next clone will have. */
     private volatile Optional<Generation> cloned = Optional.empty();
@@ -211,6 +210,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.senders = new WalSenders(sql);
         this.stalls = new StallWatcher(() -> observer.replicationOfPrimary(server.applied()));
         this.catchUpPending = new MarkerFile(config.directories().stateDir().resolve("fresh-copy"));
+        this.replaced =
+                new ReplacedServer(process, dataDirectory, controlData, files, catchUpPending, this::observeNow);
     }
 
     public PgClients clients(Runnable waker) {
@@ -230,31 +231,13 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     }
 
     public PgGenerations generations(Backups backups, Backups.Members members, Runnable waker) throws IOException {
-        GenerationSteps.Server own = new GenerationSteps.Server() {
-            @Override
-            public void requireStopped() throws PostgresException, InterruptedException {
-                process.requireStopped("replacing the data directory");
-            }
 
-            @Override
-            public void leaveAlone(boolean alone) {
-                controlData.clearCache();
-                frozen = alone ? Optional.of(observe(Duration.ofSeconds(10))) : Optional.empty();
-            }
-
-            @Override
-            public void replaced() throws PostgresException, IOException {
-                if (Files.exists(config.dataDir())) {
-                    dataDirectory.markComplete();
-                }
-                catchUpPending.set(false);
-                controlData.clearCache();
-                files.forgetStandbyNames();
-            }
-        };
         Upgrade upgrade = new Upgrade(files, programs, sql, connections, dataDirectory.orphanProcesses());
         return new PgGenerations(
-                config, new GenerationSteps(upgrade, own, backups.restores(), members), next -> cloned = next, waker);
+                config,
+                new GenerationSteps(upgrade, replaced, backups.restores(), members),
+                next -> cloned = next,
+                waker);
     }
 
     public ParameterCheck parameterCheck() {
@@ -263,10 +246,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
 
     @Override
     public PostgresView observe(Duration timeout) {
-        return frozen.orElseGet(() -> {
-            PostgresView view = observeNow(timeout);
-            return frozen.orElse(view);
-        });
+        return replaced.observe(timeout);
     }
 
     private PostgresView observeNow(Duration timeout) {

@@ -321,9 +321,16 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
 
     /** Member keys are not watched, so they are polled while clients wait. */
     private Optional<Decision> await(String what) {
-        boolean urgent =
-                key.isUnderWay() && plan.isYoungerThan(PATIENCE) && s.cluster().reachable();
-        return s.waitBecause(because(what), urgent ? StopSteps.SOON.multipliedBy(2) : RunningTask.SOON)
+        // The end of this node's own step wakes the HA loop.
+        boolean urgent = key.isUnderWay()
+                && plan.isYoungerThan(PATIENCE)
+                && s.cluster().reachable()
+                && s.node()
+                        .generation()
+                        .work()
+                        .filter(work -> work.state() == State.RUNNING)
+                        .isEmpty();
+        return s.waitBecause(because(what), urgent ? StopSteps.SOON.multipliedBy(s.iLead() ? 2 : 5) : RunningTask.SOON)
                 .map(wait -> wait.withRemedy(Remedies.GENERATION));
     }
 

@@ -6,6 +6,7 @@ import static org.pgregent.jdbc.Reports.B;
 import static org.pgregent.jdbc.Reports.draining;
 import static org.pgregent.jdbc.Reports.leader;
 
+import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -93,5 +94,18 @@ class TopologyTest {
     void aDrainExpires() {
         report(A, draining("a"));
         assertThat(topology.draining(Topology.DRAIN_MAX.toNanos())).isFalse();
+    }
+
+    @Test
+    void anUpgradeExtendsTheLimitOfADrain() throws IOException {
+        report(A, leader("a"));
+        report(
+                A,
+                Report.parse(
+                        "{\"members\": [{\"host\": \"a\", \"port\": 1, \"api_url\": \"http://a\", \"role\": \"leader\"}], \"draining\": true, \"pause_seconds\": 100}",
+                        true,
+                        false));
+        assertThat(topology.draining(Duration.ofSeconds(139).toNanos())).isTrue();
+        assertThat(topology.draining(Duration.ofSeconds(141).toNanos())).isFalse();
     }
 }

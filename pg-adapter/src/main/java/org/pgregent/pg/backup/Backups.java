@@ -8,8 +8,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
-import java.util.TreeMap;
 import java.util.UUID;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -332,9 +330,10 @@ public final class Backups implements AutoCloseable {
 
     private Map<String, Object> handle(Map<String, Object> request, Repository repository)
             throws PostgresException, IOException, InterruptedException {
+        RepositoryReports reports = new RepositoryReports(
+                repository, sql, seen.filter(Observation::isPrimary).isPresent());
         return switch (String.valueOf(request.get("action"))) {
-            case "prepare" ->
-                prepare(repository, request.get("options") instanceof List<?> options ? options : List.of());
+            case "prepare" -> reports.prepare(request.get("options") instanceof List<?> options ? options : List.of());
             case "forget" ->
                 Map.of(
                         "deleted",
@@ -351,7 +350,7 @@ public final class Backups implements AutoCloseable {
                         Math.max(
                                 repository.catalog().lastTimeline(),
                                 restores.copy.server().timeline()));
-            case "list" -> describe(repository);
+            case "list" -> reports.describe(list(repository), records);
             case "backup" ->
                 backup.start(
                         "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
@@ -360,72 +359,6 @@ public final class Backups implements AutoCloseable {
             default ->
                 throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
         };
-    }
-
-    /** The primary is asked first. A standby that then finds what it has created uses the same repository. */
-    private Map<String, Object> prepare(Repository repository, List<?> options)
-            throws PostgresException, IOException, InterruptedException {
-        repository.configure(options);
-        if (seen.filter(Observation::isPrimary).isPresent()) {
-            repository.create();
-        }
-        BackupCatalog catalog = repository.catalog();
-        if (RebuiltDatabase.hasLivingOriginal(files.config().dataDir(), catalog)) {
-            throw new PostgresException(
-                    "this cluster is a copy, and its original still writes to that repository: use another path");
-        }
-        boolean hasBackups = !catalog.backups().isEmpty();
-        return sql.runLong(
-                "reading the settings for archiving",
-                Deadline.in(TIMEOUT),
-                statement -> Map.of(
-                        "has_backups",
-                        hasBackups,
-                        "needs_restart",
-                        "off".equals(LocalSql.text(statement, "SHOW archive_mode")),
-                        "has_archive",
-                        !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
-                                .contains(
-                                        LocalSql.text(
-                                                statement,
-                                                "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))));
-    }
-
-    private Map<String, Object> describe(Repository repository) throws PostgresException, InterruptedException {
-        Map<String, Object> json = new TreeMap<>();
-        json.put(
-                "backups",
-                list(repository).backups().stream()
-                        .map(each -> Map.of(
-                                "label",
-                                each.label(),
-                                "full",
-                                each.full(),
-                                "time",
-                                each.restorableFrom().toString(),
-                                "megabytes",
-                                each.bytes() >> 20))
-                        .toList());
-        json.put("program", BackupSettings.quoted(repository.settings().program(files.config())));
-        records.time(BackupRecords.GAP).ifPresent(time -> json.put("gap", time.toString()));
-        records.time(BackupRecords.DRILL_PASSED)
-                .ifPresent(time -> json.put(
-                        "drill",
-                        time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s"));
-        if (seen.filter(Observation::isPrimary).isPresent()) {
-            // The time of archiving says nothing about the content of a file that has waited.
-            Optional.ofNullable(
-                            sql.runLong(
-                                    "reading pg_stat_archiver",
-                                    Deadline.in(TIMEOUT),
-                                    statement -> LocalSql.text(
-                                            statement,
-                                            "SELECT floor(extract(epoch FROM least(last_archived_time, (SELECT min(modification) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'))))::bigint FROM pg_stat_archiver")))
-                    .ifPresent(seconds -> json.put(
-                            "archived",
-                            Instant.ofEpochSecond(Long.parseLong(seconds)).toString()));
-        }
-        return json;
     }
 
     /** Cancels the jobs. A restored copy keeps running. */

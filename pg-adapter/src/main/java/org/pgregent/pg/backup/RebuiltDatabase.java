@@ -86,7 +86,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
 
     /** Returns a file of the restored data directory, or an empty string. */
     public String read(String name) throws PostgresException, InterruptedException {
-        StringBuffer text = new StringBuffer();
+        StringBuilder text = new StringBuilder();
         return Commands.run(
                                 Stream.concat(
                                                 asOwner.stream(),

@@ -31,27 +31,15 @@ import org.slf4j.LoggerFactory;
 public final class GenerationSteps {
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
-    /** What the steps need of the server that they replace. */
-    public interface Server {
-        /** Throws unless PostgreSQL is stopped. */
-        void requireStopped() throws PostgresException, InterruptedException;
-
-        /** Hides from the agent the servers that pg_upgrade starts, or ends that. */
-        void leaveAlone(boolean alone);
-
-        /** Forgets what was known about the former data directory. */
-        void replaced() throws PostgresException, IOException;
-    }
-
     private final PgConfigFiles files;
     private final Programs programs;
     final Upgrade upgrade;
-    private final Server server;
+    private final ReplacedServer server;
     private final RestoreJobs restores;
     private final Backups.Members members;
     private volatile Optional<Manifest> offered = Optional.empty();
 
-    public GenerationSteps(Upgrade upgrade, Server server, RestoreJobs restores, Backups.Members members) {
+    public GenerationSteps(Upgrade upgrade, ReplacedServer server, RestoreJobs restores, Backups.Members members) {
         this.files = upgrade.files;
         this.programs = upgrade.programs;
         this.upgrade = upgrade;

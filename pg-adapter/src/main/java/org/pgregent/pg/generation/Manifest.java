@@ -176,7 +176,8 @@ record Manifest(Path root, List<Entry> entries) {
                         file.readFully(block, 0, length);
                     }
                 }
-                out.writeByte(entry.type().ordinal());
+                out.writeBoolean(true);
+                out.writeUTF(entry.type().name());
                 out.writeUTF(entry.name());
                 out.writeUTF(entry.formerName());
                 out.writeLong(entry.size());
@@ -186,6 +187,7 @@ record Manifest(Path root, List<Entry> entries) {
                 offset = length > 0 && offset + length < entry.size() ? offset + length : 0;
                 index += offset == 0 ? 1 : 0;
             }
+            out.writeBoolean(false);
         } finally {
             deflater.end();
         }
@@ -218,8 +220,8 @@ record Manifest(Path root, List<Entry> entries) {
                     new InflaterInputStream(
                             new ByteArrayInputStream(Base64.getDecoder().decode(String.valueOf(answer.get("piece"))))),
                     BLOCK))) {
-                for (int type = in.read(); type >= 0; type = in.read()) {
-                    Entry entry = readEntry(type, in);
+                while (in.readBoolean()) {
+                    Entry entry = readEntry(in);
                     boolean continues = in.readLong() > 0 && entry.name().equals(open);
                     int length = in.readInt();
                     in.readFully(block, 0, length);
@@ -246,10 +248,11 @@ record Manifest(Path root, List<Entry> entries) {
         }
     }
 
-    private static Entry readEntry(int type, DataInputStream in) throws IOException, PostgresException {
+    private static Entry readEntry(DataInputStream in) throws IOException, PostgresException {
+        Type type = Type.valueOf(in.readUTF());
         String name = in.readUTF();
         String former = in.readUTF();
-        Entry entry = new Entry(Type.values()[type], name, in.readLong(), former);
+        Entry entry = new Entry(type, name, in.readLong(), former);
         boolean valid = NAME.matcher(name).matches()
                 && Installation.OF_THE_DATABASE.matcher(name.split("/", 2)[0]).matches()
                 && switch (entry.type()) {

@@ -172,7 +172,7 @@ record NewData(Path live) {
 
     /** Links are not followed. */
     static void delete(Path path) throws PostgresException, InterruptedException {
-        if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
+        if (!path.toFile().delete() && Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             run("rm", "-rf", "--", path);
         }
     }

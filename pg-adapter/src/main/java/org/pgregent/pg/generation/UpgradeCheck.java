@@ -29,7 +29,7 @@ import org.pgregent.pg.process.ServerLog;
 /** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
 final class UpgradeCheck {
     /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
-    private static final Duration OTHER_STEPS = Duration.ofSeconds(3);
+    private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
 
     private static final String SCHEMA_BYTES =
             "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT count(*) FROM pg_class) FROM pg_class WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'";
@@ -48,6 +48,11 @@ final class UpgradeCheck {
     private static final String OWNERS_OF_CODE = """
             SELECT DISTINCT rolname FROM pg_roles WHERE NOT rolsuper AND oid IN (
               SELECT proowner FROM pg_proc UNION SELECT typowner FROM pg_type JOIN pg_constraint ON contypid = pg_type.oid)""";
+
+    /** pg_dump locks all tables at once, and clients would then fail too. */
+    private static final String NEEDED_LOCKS = """
+            SELECT needed FROM (SELECT count(*) * 5 / 4 / current_setting('max_connections')::int AS needed FROM pg_class WHERE relkind IN ('r', 'p')) tables
+            WHERE needed > current_setting('max_locks_per_transaction')::int""";
 
     private final boolean trustsSchema;
     private final Upgrade upgrade;
@@ -154,6 +159,12 @@ final class UpgradeCheck {
                         "any pg_upgrade, and also its rehearsal, runs functions and domain constraints as a superuser, and "
                                 + owners + " own some in the database " + database
                                 + ": if you trust that code, add --trust-schema");
+            }
+            if (seen.postgres().isPrimary()) {
+                upgrade.query(database, NEEDED_LOCKS)
+                        .forEach(locks -> obstacles.add("a dump of the database " + database
+                                + " would use up the server's locks: raise max_locks_per_transaction to " + locks
+                                + ", and run 'regentctl restart --rolling'"));
             }
             bytes += Long.parseLong(upgrade.query(database, SCHEMA_BYTES).get(0));
             for (String extension :

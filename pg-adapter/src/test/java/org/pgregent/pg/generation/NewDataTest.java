@@ -18,8 +18,6 @@ import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
-import org.pgregent.pg.generation.Manifest.Entry;
-import org.pgregent.pg.generation.Manifest.Type;
 
 /** Transfers and installs directories that only look like PostgreSQL's. */
 class NewDataTest {
@@ -56,7 +54,7 @@ class NewDataTest {
         }
     }
 
-    private void fetch(Entry... entries) throws Exception {
+    private void fetch(Manifest.Entry... entries) throws Exception {
         Manifest.fetch(new Manifest(root.resolve("source"), List.of(entries))::read, data, progress -> {});
     }
 
@@ -71,15 +69,17 @@ class NewDataTest {
         "LINK,base/5/1,../wal/segment",
         "LINK,base/5/1,pg_hba.conf"
     })
-    void aManifestCannotLeaveTheDatabase(Type type, String name, String former) {
-        assertThatThrownBy(() -> fetch(new Entry(type, name, 0, former))).hasMessageContaining("outside the database");
+    void aManifestCannotLeaveTheDatabase(Manifest.Type type, String name, String former) {
+        assertThatThrownBy(() -> fetch(new Manifest.Entry(type, name, 0, former)))
+                .hasMessageContaining("outside the database");
     }
 
     @Test
     void aManifestCannotWriteThroughALinkToTheFormerData() throws Exception {
         write("source/base/5/1", "new");
         assertThatThrownBy(() -> fetch(
-                        new Entry(Type.LINK, "base/5/1", 6, "base/5/16384"), new Entry(Type.FILE, "base/5/1", 3, "")))
+                        new Manifest.Entry(Manifest.Type.LINK, "base/5/1", 6, "base/5/16384"),
+                        new Manifest.Entry(Manifest.Type.FILE, "base/5/1", 3, "")))
                 .isInstanceOf(FileAlreadyExistsException.class);
         assertThat(root.resolve("data/base/5/16384")).hasContent("former");
     }
@@ -91,10 +91,10 @@ class NewDataTest {
         write("source/base/5/1", "");
         Files.write(root.resolve("source/base/5/1"), content);
         fetch(
-                new Entry(Type.FILE, "base/5/1", content.length, ""),
-                new Entry(Type.LINK, "base/5/2_vm", 1, "base/5/2_vm"));
+                new Manifest.Entry(Manifest.Type.FILE, "base/5/1", content.length, ""),
+                new Manifest.Entry(Manifest.Type.LINK, "base/5/2_vm", 1, "base/5/2_vm"));
         assertThat(data.directory().resolve("base/5/1")).hasBinaryContent(content);
-        assertThatThrownBy(() -> fetch(new Entry(Type.LINK, "base/5/2", 1, "base/5/2")))
+        assertThatThrownBy(() -> fetch(new Manifest.Entry(Manifest.Type.LINK, "base/5/2", 1, "base/5/2")))
                 .isInstanceOf(NoSuchFileException.class);
     }
 

@@ -86,7 +86,7 @@ public final class InitMachines implements AutoCloseable {
         Path log = harness.cluster().directory().resolve("latency");
         SetupProcess pgbench = client(
                 nodes,
-                "&load_balance_hosts=random",
+                TestedPostgres.major() < 16 ? "" : "&load_balance_hosts=random",
                 "pgbench",
                 "-nl",
                 "-Mprepared",

@@ -3,7 +3,7 @@ package org.pgregent.it.benchmark;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
-import java.util.Map;
+import java.time.Instant;
 import org.pgregent.it.ClusterHarness;
 import org.pgregent.it.GenerationOnEveryDcsIT;
 import org.pgregent.it.InitMachines;
@@ -22,10 +22,18 @@ final class UpgradeBenchmark {
                 ClusterHarness harness = machines.harness;
                 for (DemoNode node : harness.nodes()) {
                     harness.edit(node, config -> {
-                        config.put("postgresql", Map.of("bin_dir_template", template));
+                        ClusterHarness.section(config, "postgresql").put("bin_dir_template", template);
                         return config;
                     });
                     harness.signalAgent(node, "HUP");
+                }
+                if (Integer.parseInt(size[0]) > 5000) {
+                    DemoNode any = machines.awaitOk();
+                    machines.ctl(
+                            any, "edit-config --force -p max_locks_per_transaction=" + Integer.parseInt(size[0]) / 50);
+                    harness.await("a pending restart", () -> machines.ctl(any, "health")
+                            .contains("restart of n1, n2, n3"));
+                    machines.ctl(any, "restart --rolling --force");
                 }
                 DemoNode primary = machines.awaitOk();
                 for (int table = 0; table < Integer.parseInt(size[0]); table += 50) {
@@ -54,7 +62,10 @@ final class UpgradeBenchmark {
                                     "--force")
                             .redirectErrorStream(true)
                             .start();
-                    upgrade.inputReader().lines().forEach(output::append);
+                    upgrade.inputReader().lines().forEach(line -> {
+                        output.append(line);
+                        System.out.println(Instant.now() + " " + line);
+                    });
                     assertThat(output).contains("runs PostgreSQL 18").doesNotContain("is cloned");
                     harness.execute(operator, "SELECT pg_sleep(1)");
                 });
