@@ -45,6 +45,7 @@ final class Mutants {
         all.addAll(recovery());
         all.addAll(RuleMutants.all());
         all.addAll(SyncMutants.all());
+        all.addAll(GenerationMutants.ALL);
         return all;
     }
 

@@ -68,7 +68,10 @@ class MutantsTest {
     }
 
     private static Simulation simulation(Mutant mutant, List<String> hints, long seed) {
-        Simulation simulation = SimulationTest.of(seed).mode(modeFor(mutant)).with(mutant);
+        Simulation simulation = SimulationTest.of(seed)
+                .mode(modeFor(mutant))
+                .with(mutant)
+                .replacingData(GenerationMutants.ALL.contains(mutant));
         Set<Fault> faults = hints.stream().skip(1).map(Fault::valueOf).collect(Collectors.toSet());
         // A missing primary is reported only after a period without faults, so inject faults less often for bugs that
         // prevent an election.

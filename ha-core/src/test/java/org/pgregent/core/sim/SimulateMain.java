@@ -195,7 +195,7 @@ final class SimulateMain {
                         Duration.ofMinutes(options.minutes))
                 .converges(Duration.ofMinutes(3))
                 .with(options.mutant)
-                .replacingData(options.generations)
+                .replacingData(options.generations || GenerationMutants.ALL.contains(options.mutant))
                 .keepingTheTrace(options.trace);
         return options.faults.isEmpty() ? simulation : simulation.focusedOn(options.faults, Duration.ofSeconds(10));
     }

@@ -38,7 +38,13 @@ record Installation(NewData data, Path journals) {
         Path journal = journals.resolve("unfinished");
         // The previous agent may have died between the last rename and its record of that.
         if (Files.notExists(journal)
-                && Files.exists(withNewData ? data.directory().resolve("global/pg_control") : data.live())) {
+                && Files.exists((withNewData ? data.directory() : data.live()).resolve("global/pg_control"))) {
+            // A node that was down has not been checked, and a journal that cannot be completed would block it for
+            // good.
+            if (!withNewData && !data.obstacles().isEmpty()) {
+                throw new PostgresException(
+                        String.join("; ", data.obstacles()) + ". Or move the former data away yourself");
+            }
 
             AtomicFiles.createPrivateDirectory(journals);
             AtomicFiles.write(

@@ -1,0 +1,56 @@
+package org.pgregent.core.sim;
+
+import java.util.List;
+import java.util.function.BiFunction;
+import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.GenerationView;
+
+/** Deliberate bugs of restores and upgrades. They have an effect only in runs that replace the cluster's data. */
+final class GenerationMutants {
+    static final List<Mutant> ALL = List.of(
+            misreporting(
+                    "generation-keeps-former-data",
+                    Invariant.ONE_GENERATION,
+                    "a node takes its former data for that of the committed generation",
+                    (cluster, view) -> cluster.generationKey().isEmpty()
+                            ? view
+                            : new GenerationView(
+                                    cluster.generation(),
+                                    view.work().filter(work -> cluster.change().isUndecided()))),
+            misreporting(
+                    "generation-claims-a-copy",
+                    Invariant.GENERATION_ON_TWO,
+                    "a node reports new data that only another node has",
+                    (cluster, view) ->
+                            new GenerationView(view.own(), view.work().map(work -> withDataOfAnother(work, cluster)))));
+
+    private GenerationMutants() {}
+
+    private static GenerationView.Work withDataOfAnother(GenerationView.Work work, ClusterView cluster) {
+        return new GenerationView.Work(
+                work.change(),
+                work.step(),
+                work.state(),
+                work.data().or(() -> cluster.members().stream()
+                        .flatMap(member -> member
+                                .generation()
+                                .flatMap(other -> other.workFor(work.change()))
+                                .flatMap(GenerationView.Work::data)
+                                .stream())
+                        .findFirst()),
+                work.usesDataDirectory(),
+                work.text());
+    }
+
+    /** Lets the agents see something else than what their disks have. */
+    private static Mutant misreporting(
+            String name,
+            String invariant,
+            String description,
+            BiFunction<ClusterView, GenerationView, GenerationView> lie) {
+        return Mutant.world(name, invariant, description, cluster -> cluster.nodes()
+                .forEach(node -> node.generations().report = view -> lie.apply(
+                        new ClusterLayout(SimCluster.BASE).parse(cluster.dcs().readAll(SimCluster.BASE), 0), view)));
+    }
+}
