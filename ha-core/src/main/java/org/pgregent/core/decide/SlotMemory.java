@@ -46,7 +46,7 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
         boolean mayCopy = s.postgres().serverVersion().orElse(0) >= 190000
                 || "logical"
                         .equalsIgnoreCase(s.settings().postgres().parameters().get("wal_level"));
-        absent.removeIf(name -> !mayCopy || !published.containsKey(name));
+        absent.removeIf(name -> !mayCopy);
         for (Slot slot : s.postgres().slots()) {
             String name = slot.name();
             absent.remove(name);
@@ -62,7 +62,13 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
             }
         }
         usable.sort(Comparator.naturalOrder());
-        return new SlotMemory(safe, usable, absent, !absent.isEmpty() && mayStayAsynchronous(s));
+        List<String> missing = absent.stream().filter(published::containsKey).toList();
+        // The first primary of a generation is about to create its slots, and waits for the copies before clients
+        // return.
+        boolean awaited = s.cluster().change().isStarting()
+                && !absent.isEmpty()
+                && s.memory().failure(TaskKind.FETCH_SLOTS).isEmpty();
+        return new SlotMemory(safe, usable, missing, awaited || !missing.isEmpty() && mayStayAsynchronous(s));
     }
 
     /** Whether the primary's physical slot for this standby, or for the top of its cascade, protects the given slot. */

@@ -200,4 +200,9 @@ public record GenerationKey(SortedMap<String, String> fields) {
         String lsn = text(Field.CHECKPOINT).split(" ", 2)[0];
         return lsn.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}") ? Lsn.parse(lsn) : Lsn.ZERO;
     }
+
+    /** Whether the servers of a committed generation are starting, for which clients still wait. */
+    public boolean isStarting() {
+        return stage() == Stage.STARTING || stage() == Stage.JOINING;
+    }
 }

@@ -16,6 +16,7 @@ import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.stop.Phase;
@@ -229,9 +230,16 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                     ? s.thenSoon(new Action.SyncSlots(slots), because("creating the replication slots"), StopSteps.SOON)
                     : enter(key, Stage.JOINING, "the primary is running");
         }
-        return patient && !plan.firstStandbys().stream().allMatch(member -> Successor.streams(s, member.name()))
+        return patient && !plan.firstStandbys().stream().allMatch(this::hasJoined)
                 ? await("waiting until the standbys stream")
                 : enter(key, Stage.DONE, "the new generation is running");
+    }
+
+    /** A standby has the tag nosync until it has restarted for its logical slots. Later, that would make commits asynchronous. */
+    private boolean hasJoined(MemberView member) {
+        return Successor.streams(s, member.name())
+                && (s.sync().filter(sync -> sync.isVoter(member.name())).isEmpty()
+                        || member.isRunning() && !member.tags().noSync());
     }
 
     private Optional<Decision> startStandby() {

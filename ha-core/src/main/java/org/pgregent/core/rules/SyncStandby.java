@@ -76,12 +76,14 @@ final class SyncStandby {
 
     /**
      * Delays a requested stop until the leader has removed this standby from the /sync key, so that commits do not wait
-     * for a stopped standby. Meanwhile the member key carries the tag nosync.
+     * for a stopped standby. Meanwhile the member key carries the tag nosync. While a generation starts, the leader waits
+     * for this standby instead.
      */
     static Optional<Decision> awaitRelease(Situation s, Memory next) {
         boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent()
                 && s.leaderIsUp()
-                && s.postgres().isStreaming();
+                && s.postgres().isStreaming()
+                && !s.cluster().change().isStarting();
         Duration waited =
                 s.memory().standby().leavingSince().map(s.now()::since).orElse(Duration.ZERO);
         return needed && waited.compareTo(s.settings().loopWait().multipliedBy(2)) < 0
