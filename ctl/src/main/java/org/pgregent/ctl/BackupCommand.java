@@ -274,6 +274,8 @@ final class BackupCommand extends CtlCommand {
                                 .map(time -> ", except from a gap in the WAL, noticed at " + time
                                         + ", until the next backup.")
                                 .orElse("."));
+        Optional.ofNullable(answer.get("former")).ifPresent(time -> terminal()
+                .println("A copy of the database before its last major upgrade can be restored from " + time + " on."));
         terminal().println("Last successful drill: " + answer.getOrDefault("drill", "none") + ".");
         backups.forEach(backup -> terminal()
                 .println("  %s  %-12s %8s MB  %s"

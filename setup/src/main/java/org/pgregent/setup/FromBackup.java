@@ -94,7 +94,7 @@ final class FromBackup {
         List<String> lines = options.repository.lines(options.location.orElseThrow(), false, terminal, System.getenv());
         Runtime.getRuntime().addShutdownHook(new Thread(this::remove));
         List<BackupCatalog> all = database.open(lines);
-        this.catalog = all.stream()
+        BackupCatalog current = all.stream()
                 .filter(each -> all.size() == 1 || scope.equals(Optional.of(each.stanza())))
                 .findFirst()
                 .orElseThrow(() -> new SetupException(
@@ -105,6 +105,14 @@ final class FromBackup {
                                         + all.stream()
                                                 .map(BackupCatalog::stanza)
                                                 .toList() + ": choose one with --cluster"));
+        this.catalog = current.having(
+                backup -> options.label.map(backup.label()::equals).orElse(true)
+                        && time.map(backup::reaches).orElse(true));
+        if (!catalog.equals(current) && time.isEmpty() && !options.acceptGap) {
+            throw new SetupException(
+                    "the backup is of version %s, from before the change to version %s, so all later commits would be missing: to go on without them, add --accept-gap"
+                            .formatted(catalog.version(), current.version()));
+        }
     }
 
     private synchronized void remove() {

@@ -23,8 +23,15 @@ import org.pgregent.core.port.PostgresException;
  *
  * @param backups oldest first
  * @param lastSegment the name of the last WAL file in the archive, or an empty string
+ * @param former the database before the last major upgrade
  */
-public record BackupCatalog(String stanza, String system, int version, List<Backup> backups, String lastSegment) {
+public record BackupCatalog(
+        String stanza,
+        String system,
+        int version,
+        List<Backup> backups,
+        String lastSegment,
+        Optional<BackupCatalog> former) {
     static final List<String> ARGUMENTS =
             List.of("--io-timeout=5", "--output=json", "--log-level-console=error", "info");
 
@@ -34,6 +41,10 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
         /** The repository has the times in whole seconds. */
         Instant restorableFrom() {
             return stop.plusSeconds(1);
+        }
+
+        public boolean reaches(Instant time) {
+            return !time.isBefore(restorableFrom());
         }
     }
 
@@ -63,7 +74,17 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
                             .limit(2)
                             .collect(Collectors.joining(" ")));
         }
-        JsonNode database = stanza.path("db").path(stanza.path("db").size() - 1);
+        return of(stanza, stanza.path("db").size() - 1);
+    }
+
+    private static BackupCatalog of(JsonNode stanza, int index) {
+        JsonNode database = stanza.path("db").path(index);
+        String lastSegment = "";
+        for (JsonNode archive : stanza.path("archive")) {
+            if (archive.at("/database/id").equals(database.path("id"))) {
+                lastSegment = archive.path("max").asText("");
+            }
+        }
         List<Backup> backups = new ArrayList<>();
         for (JsonNode backup : stanza.path("backup")) {
             if (backup.at("/database/id").equals(database.path("id"))) {
@@ -82,10 +103,8 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
                 database.path("system-id").asText(),
                 database.path("version").asInt(),
                 backups,
-                stanza.path("archive")
-                        .path(stanza.path("archive").size() - 1)
-                        .path("max")
-                        .asText(""));
+                lastSegment,
+                index > 0 ? Optional.of(of(stanza, index - 1)) : Optional.empty());
     }
 
     /** Leaves out the backups whose timeline a failover has left before they ended. Those of earlier generations stay, for their times. */
@@ -116,7 +135,20 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
 
     public BackupCatalog keeping(Predicate<Backup> wanted) {
         return new BackupCatalog(
-                stanza, system, version, backups.stream().filter(wanted).toList(), lastSegment);
+                stanza, system, version, backups.stream().filter(wanted).toList(), lastSegment, former);
+    }
+
+    /** Returns the last database that has such a backup, or else this one. */
+    public BackupCatalog having(Predicate<Backup> wanted) {
+        return databases()
+                .filter(each -> each.backups.stream().anyMatch(wanted))
+                .findFirst()
+                .orElse(this);
+    }
+
+    /** Returns this database and those before it. */
+    Stream<BackupCatalog> databases() {
+        return Stream.concat(Stream.of(this), former.stream().flatMap(BackupCatalog::databases));
     }
 
     Optional<Backup> latest() {
@@ -125,7 +157,7 @@ public record BackupCatalog(String stanza, String system, int version, List<Back
 
     /** Returns the backup from which a recovery reaches this time, or the latest. */
     Backup baseFor(Optional<Instant> time) throws PostgresException {
-        return keeping(each -> time.filter(then -> then.isBefore(each.restorableFrom()) || then.isAfter(Instant.now()))
+        return keeping(each -> time.filter(then -> !each.reaches(then) || then.isAfter(Instant.now()))
                         .isEmpty())
                 .latest()
                 .orElseThrow(() -> new PostgresException(

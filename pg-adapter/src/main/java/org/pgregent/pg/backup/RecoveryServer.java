@@ -240,7 +240,11 @@ public record RecoveryServer(
         List<String> history = run("", TIMEOUT, "cat", data.resolve("pg_wal/%08X.history".formatted(timeline())))
                 .orThrow()
                 .lines();
-        String[] end = history.get(history.size() - 1).split("\t", 3);
+        // After a recovery to a time, the file ends with an empty line.
+        String[] end = history.stream()
+                .filter(line -> !line.isBlank())
+                .reduce("", (earlier, later) -> later)
+                .split("\t", 3);
         return control()
                 .segmentOf(
                         new Timeline(Long.parseLong(end[0])), Lsn.parse(end[1]).bytes() - 1);

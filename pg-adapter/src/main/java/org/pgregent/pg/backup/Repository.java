@@ -26,6 +26,9 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
     private static final Pattern OPTION = Pattern.compile("repo1-(type|path|(s3|storage|cipher)-[a-z-]+)=\\P{Cntrl}+");
     private static final Pattern PERCENT = Pattern.compile("(?:backup|restore) file .*[( ](\\d+)(?:\\.\\d+)?%\\)");
 
+    /** After a partial write, pgBackRest exits with this code, but can name the reason of an earlier error. */
+    private static final int WRITE_ERROR = 64;
+
     private static final String NODE = """
             repo1-retention-full-type=time
             repo1-retention-full=%s
@@ -141,7 +144,8 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                 .filter(line -> line.contains("ERROR: "))
                 .findFirst()
                 .map(line ->
-                        "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", ""))
+                        "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "")
+                                + (result.exitCode() == WRITE_ERROR ? "; check for a full disk" : ""))
                 .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest"));
     }
 }

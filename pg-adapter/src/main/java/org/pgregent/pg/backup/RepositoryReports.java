@@ -3,6 +3,7 @@ package org.pgregent.pg.backup;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -62,6 +63,12 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
                                 each.bytes() >> 20))
                         .toList());
         json.put("program", BackupSettings.quoted(repository.settings().program(repository.config())));
+        catalog.databases()
+                .skip(1)
+                .flatMap(each -> each.backups().stream())
+                .map(BackupCatalog.Backup::restorableFrom)
+                .min(Comparator.naturalOrder())
+                .ifPresent(time -> json.put("former", time.toString()));
         records.time(BackupRecords.GAP).ifPresent(time -> json.put("gap", time.toString()));
         records.time(BackupRecords.DRILL_PASSED)
                 .ifPresent(time -> json.put(

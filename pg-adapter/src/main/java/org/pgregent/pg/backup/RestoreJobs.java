@@ -134,7 +134,13 @@ public final class RestoreJobs {
             throw new PostgresException("this node has a copy as of "
                     + copy.target().get() + ": remove it with 'regentctl restore --discard' first");
         } else if (copy.target().isEmpty()) {
-            Backup base = repository.catalog().restorableIn(cluster.get()).baseFor(time);
+            BackupCatalog catalog = repository
+                    .catalog()
+                    .restorableIn(cluster.get())
+                    .having(backup -> time.filter(backup::reaches).isPresent());
+            Backup base = catalog.baseFor(time);
+            // This fails before the restore, which may take hours.
+            copy.programsOf(catalog.version());
             try {
                 markOnPrimary(progress);
             } catch (PostgresException e) {
@@ -170,6 +176,10 @@ public final class RestoreJobs {
         job.stop(any -> true);
         if (copy.target().isEmpty()) {
             throw new PostgresException("there is no restored copy: run 'regentctl restore --to TIME'");
+        }
+        if (copy.isOfAnotherVersion()) {
+            throw new PostgresException(
+                    "the copy is from before a major upgrade, so it cannot replace this cluster: copy its tables back, or run 'regent init --from-backup --to TIME' on new machines");
         }
         copy.server().beginGeneration(timeline, statements);
         return copy.data();

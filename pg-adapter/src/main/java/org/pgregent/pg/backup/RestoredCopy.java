@@ -33,9 +33,27 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         return BackupSettings.directory(files.config()).resolve(name);
     }
 
-    RecoveryServer server() {
+    RecoveryServer server() throws InterruptedException {
         return new RecoveryServer(
-                List.of(), programs, data(), BackupSettings.directory(files.config()), port, files.values());
+                List.of(), ownPrograms(), data(), BackupSettings.directory(files.config()), port, files.values());
+    }
+
+    private Programs ownPrograms() throws InterruptedException {
+        try {
+            return programsOf(PgVersions.ofDataDirectory(data()));
+        } catch (PostgresException noCopyOrUninstalled) {
+            // Any version's pg_ctl stops a server.
+            return programs;
+        }
+    }
+
+    /** A backup from before a major upgrade needs the former version. */
+    Programs programsOf(int version) throws PostgresException, InterruptedException {
+        return programs.ofVersion(version, files.config().directories().binDirTemplate());
+    }
+
+    boolean isOfAnotherVersion() throws PostgresException, InterruptedException {
+        return programs.versionMismatch(data()).isPresent();
     }
 
     Path data() {

@@ -80,6 +80,7 @@ public final class GenerationSteps {
             }
             case INSTALL, SET_ASIDE -> {
                 server.requireStopped();
+                cluster.generation().ifPresent(this::leaveDebiansCluster);
                 if (Upgrade.hasRunSinceTheGate(data)) {
                     LoggerFactory.getLogger(GenerationSteps.class)
                             .warn(
@@ -115,6 +116,18 @@ public final class GenerationSteps {
         return Optional.empty();
     }
 
+    /** This is after the commit, so a failure must not keep the new data from starting. */
+    private void leaveDebiansCluster(Generation next) {
+        try {
+            new DebianRegistration(files.config().dataDir(), next.version()).remove();
+        } catch (IOException e) {
+            LoggerFactory.getLogger(GenerationSteps.class)
+                    .warn(
+                            "Remove data_directory from the files in /etc/postgresql, or purging the former version's package will delete the data: {}",
+                            e.toString());
+        }
+    }
+
     private Generation restore(ClusterView cluster, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         NewData data = data();
@@ -141,7 +154,8 @@ public final class GenerationSteps {
             // After a failure, the step UNDO ends this.
             server.leaveAlone(true);
             offered = Optional.of(manifestOf(data.directory(), next, upgrade.convert(data, key, progress))
-                    .withoutUnloggedData());
+                    .withoutUnloggedData()
+                    .withoutDuplicates());
             server.leaveAlone(false);
         } else {
             upgrade.requireCheckpoint(data, key, "shut down in recovery");

@@ -57,7 +57,9 @@ record Manifest(Path root, List<Entry> entries) {
         TABLESPACE,
         FILE,
         /** A file that pg_upgrade has left unchanged, so the receiver links its own. */
-        LINK
+        LINK,
+        /** A file with the content of an earlier one. */
+        COPY
     }
 
     record Entry(Type type, String name, long size, String formerName) {}
@@ -115,6 +117,23 @@ record Manifest(Path root, List<Entry> entries) {
                                 .toList());
     }
 
+    /** After an upgrade, most catalogs are the same in all databases, and clients wait while they are sent. */
+    Manifest withoutDuplicates() throws IOException {
+        Map<List<Object>, String> latest = new HashMap<>();
+        List<Entry> shorter = new ArrayList<>();
+        for (Entry entry : entries) {
+            Path file = root.resolve(entry.name());
+            String like = entry.type() == Type.FILE && entry.size() > 0 && isRelation(entry.name())
+                    ? latest.put(List.of(file.getFileName(), entry.size()), entry.name())
+                    : null;
+            shorter.add(
+                    like != null && Files.mismatch(file, root.resolve(like)) < 0
+                            ? new Entry(Type.COPY, entry.name(), entry.size(), like)
+                            : entry);
+        }
+        return new Manifest(root, shorter);
+    }
+
     /** Visits the database's files by their relative names, each directory before its content. */
     private static void walk(Path root, BiConsumer<String, BasicFileAttributes> visitor)
             throws IOException, PostgresException {
@@ -152,10 +171,14 @@ record Manifest(Path root, List<Entry> entries) {
             try {
                 Files.createLink(to, from);
             } catch (FileSystemException otherFileSystem) {
-                requireRoom(to, entry.size());
-                Files.copy(from, to);
+                copy(from, to);
             }
         }
+    }
+
+    private static void copy(Path from, Path to) throws IOException, PostgresException {
+        requireRoom(to, Files.size(from));
+        Files.copy(from, to);
     }
 
     Map<String, Object> read(int first, long start) throws IOException {
@@ -230,6 +253,7 @@ record Manifest(Path root, List<Entry> entries) {
                         case DIRECTORY, TABLESPACE ->
                             data.createDirectory(entry.name(), entry.type() == Type.TABLESPACE);
                         case LINK -> link(entry, data);
+                        case COPY -> copy(data.directory().resolve(entry.formerName()), file);
                         case FILE -> {
                             if (!continues && entry.size() > PIECE_COMPRESSED) {
                                 requireRoom(file, entry.size());
@@ -257,7 +281,7 @@ record Manifest(Path root, List<Entry> entries) {
                 && Installation.OF_THE_DATABASE.matcher(name.split("/", 2)[0]).matches()
                 && switch (entry.type()) {
                     case TABLESPACE -> name.matches("pg_tblspc/\\d+");
-                    case LINK -> isRelation(name) && isRelation(former);
+                    case LINK, COPY -> isRelation(name) && isRelation(former);
                     case DIRECTORY, FILE ->
                         !name.startsWith("pg_tblspc/") || name.matches("pg_tblspc/\\d+(/PG_\\d+_\\d+(/.*)?)?");
                 };

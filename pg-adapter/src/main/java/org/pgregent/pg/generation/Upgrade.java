@@ -16,7 +16,6 @@ import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.RecoveryServer;
-import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
@@ -24,7 +23,6 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.OrphanProcesses;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
-import org.pgregent.pg.process.VersionedBinDir;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.LoggerFactory;
@@ -61,17 +59,8 @@ public final class Upgrade {
         this.orphans = orphans;
     }
 
-    /** The path comes from the local configuration; a request gives only the number. */
     Programs programsOf(int version) throws PostgresException, InterruptedException {
-        PgConfig.Directories own = files.config().directories();
-        Path directory = VersionedBinDir.of(programs.find("postgres").getParent(), own.binDirTemplate(), version);
-        Programs next = new Programs(Optional.of(directory), own.binNames());
-        if (!Files.isExecutable(directory.resolve("pg_upgrade")) || next.version() != version) {
-            throw new PostgresException(
-                    "PostgreSQL %s is not in %s: install it (in a container, the image needs both versions), or set postgresql.bin_dir_template"
-                            .formatted(version, directory));
-        }
-        return next;
+        return programs.ofVersion(version, files.config().directories().binDirTemplate());
     }
 
     List<String> query(String text) throws PostgresException, InterruptedException {

@@ -80,7 +80,7 @@ final class UpgradeCheck {
                                 + ": upgrade from 13 or later to a later version, and at least to 18, the first that keeps the planner's statistics");
             }
             obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
-            checkServer(present);
+            checkServer();
             PgUpgrade tool = upgrade.tool(version, "rehearsal");
             if (tool.work().resolve(".s.PGSQL.50432").toString().length() > 107) {
                 throw new PostgresException(
@@ -103,7 +103,7 @@ final class UpgradeCheck {
         return result;
     }
 
-    private void checkServer(int present) throws PostgresException, IOException, InterruptedException {
+    private void checkServer() throws PostgresException, IOException, InterruptedException {
         long limit =
                 Long.parseLong(upgrade.query("SELECT setting FROM pg_settings WHERE name = 'max_slot_wal_keep_size'")
                         .get(0));
@@ -118,16 +118,13 @@ final class UpgradeCheck {
                     .filter(part -> part.getFileName().toString().startsWith("PG_" + version + "_"))
                     .forEach(part -> obstacles.add(part + " exists already: move it away"));
         }
-        if (config.directories().configDir().startsWith("/etc/postgresql")) {
-            notes.add("NEVER PURGE the package postgresql-" + present + ", and do not run pg_dropcluster: Debian takes "
-                    + config.dataDir() + " for its own, and would delete the upgraded data.");
-        }
+        obstacles.addAll(new DebianRegistration(config.dataDir(), version).obstacles());
         if (seen.postgres().isPrimary()) {
             obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
             result.put("lost_slots", upgrade.lostSlots());
             if (seen.backup().isPresent()) {
                 notes.add(
-                        "The agents will take a new full backup. 'regentctl restore' cannot reach the times before it.");
+                        "The agents will take a new full backup. 'regentctl restore' needs the former version's programs for earlier times, and cannot reach those between the upgrade and that backup.");
             } else if (!Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
                     .containsAll(
                             upgrade.query(

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Optional;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -35,7 +36,8 @@ class BackupScheduleTest {
                         .mapToObj(age -> new BackupCatalog.Backup(
                                 "", age == hours[0], ago(age), ago(age), new Timeline(1), Lsn.ZERO, 0))
                         .toList(),
-                lastSegment);
+                lastSegment,
+                Optional.empty());
     }
 
     /** The first backup is the full one. */

@@ -10,7 +10,9 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.Random;
+import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -67,7 +69,8 @@ class NewDataTest {
         "DIRECTORY,pg_tblspc/7/other,''",
         "TABLESPACE,base/9,''",
         "LINK,base/5/1,../wal/segment",
-        "LINK,base/5/1,pg_hba.conf"
+        "LINK,base/5/1,pg_hba.conf",
+        "COPY,base/5/1,../wal/segment"
     })
     void aManifestCannotLeaveTheDatabase(Manifest.Type type, String name, String former) {
         assertThatThrownBy(() -> fetch(new Manifest.Entry(type, name, 0, former)))
@@ -128,5 +131,27 @@ class NewDataTest {
         assertThat(installation.formerData())
                 .map(path -> path.getFileName().toString())
                 .containsExactly("data.former-1", "wal.former-1", "space.former-1");
+    }
+
+    @Test
+    void equalFilesAreSentOnce() throws Exception {
+        Map<String, String> files = new TreeMap<>(Map.of("base/1/7", "one", "base/2/7", "one", "base/3/7", "two"));
+        for (String name : files.keySet()) {
+            write("source/" + name, files.get(name));
+            data.createDirectory(name.replace("/7", ""), false);
+        }
+        Manifest manifest = new Manifest(
+                        root.resolve("source"),
+                        files.keySet().stream()
+                                .map(name -> new Manifest.Entry(Manifest.Type.FILE, name, 3, ""))
+                                .toList())
+                .withoutDuplicates();
+        Files.delete(root.resolve("source/base/2/7"));
+
+        Manifest.fetch(manifest::read, data, progress -> {});
+
+        files.forEach((name, text) -> assertThat(data.directory().resolve(name)).hasContent(text));
+        assertThat(Files.getAttribute(data.directory().resolve("base/2/7"), "unix:nlink"))
+                .isEqualTo(1);
     }
 }

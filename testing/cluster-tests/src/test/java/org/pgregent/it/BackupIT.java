@@ -40,7 +40,7 @@ class BackupIT {
 
         primary.run(
                 "cd /var/lib/pgbackrest/backup; cp -a main /tmp; mount -t tmpfs -o size=$(($(du -sm main | cut -f1) + 1))m none main; cp -a /tmp/main .");
-        assertThat(fails(primary, "regentctl backup now --full")).contains("unable to write");
+        assertThat(fails(primary, "regentctl backup now --full")).contains("check for a full disk");
         n1.await(HEALTH, "^DEGRADED.*Backups fail");
         primary.run("umount /var/lib/pgbackrest/backup/main; regentctl backup now --full");
         n1.await("curl -sk https://" + n1.address + ":8008/metrics", "pgregent_backup_timestamp_seconds\\S* [1-9]");

@@ -13,6 +13,9 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.jdbc.Cluster;
+import org.pgregent.jdbc.RegentDataSource;
+import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Upgrades and restores a cluster in Patroni's style, asynchronous and with separate WAL directories, on each external DCS. */
@@ -92,9 +95,7 @@ public class GenerationOnEveryDcsIT {
             assertThat(Restores.ctl(primary, "", "backup disable --force")).contains("disabled");
 
             harness.execute(primary, "INSERT INTO kept VALUES (2)");
-            assertThat(Restores.ctl(standby, "", "upgrade --new-version 18 --force"))
-                    .contains("runs PostgreSQL 18")
-                    .doesNotContain("is cloned");
+            upgradeBehindTheJdbcGate(harness, standby);
             harness.awaitAllStreaming();
             assertThat(Restores.ctl(standby, "", "switchover --force")).contains("Successfully");
             assertThat(harness.awaitValue(standby, "SELECT sum(id) FROM kept")).isEqualTo("3");
@@ -102,6 +103,24 @@ public class GenerationOnEveryDcsIT {
                 assertThat(Files.readSymbolicLink(node.dataDir().resolve("pg_wal")))
                         .isEqualTo(node.directory().resolve("wal"));
             }
+        }
+    }
+
+    private static void upgradeBehindTheJdbcGate(ClusterHarness harness, DemoNode operator) throws Exception {
+        harness.execute(harness.leader(), "CREATE USER app PASSWORD 'secret'");
+        harness.execute(harness.leader(), "CREATE DATABASE app OWNER app");
+        try (Cluster cluster = Cluster.connect(operator.url(""));
+                SwitchoverGate pool = JdbcIT.pool(RegentDataSource.primary(cluster)
+                        .database("app")
+                        .credentials("app", "secret")
+                        .build());
+                JdbcWriters writers = new JdbcWriters(pool)) {
+            writers.awaitCommits(harness);
+            assertThat(Restores.ctl(operator, "", "upgrade --new-version 18 --force --trust-schema"))
+                    .contains("runs PostgreSQL 18")
+                    .doesNotContain("is cloned");
+            writers.awaitCommits(harness);
+            writers.verify("upgrade", true);
         }
     }
 }

@@ -111,7 +111,7 @@ class JdbcIT {
         return asApp(RegentDataSource.primary(cluster)).build();
     }
 
-    private static SwitchoverGate pool(DataSource source) {
+    static SwitchoverGate pool(DataSource source) {
         HikariConfig defaults = new HikariConfig();
         defaults.setDataSource(source);
         return new SwitchoverGate(new HikariDataSource(defaults));

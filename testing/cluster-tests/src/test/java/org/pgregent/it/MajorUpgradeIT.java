@@ -74,8 +74,14 @@ class MajorUpgradeIT {
         assertThat(n1.start("regentctl upgrade --new-version 25", "").exitsWith(1))
                 .contains("n3: PostgreSQL 25 is not in /usr/lib/postgresql/25/bin");
 
+        String beforeUpgrades = primary.sql("SELECT now()");
         for (int version : List.of(18, 19)) {
-            upgradeUnderLoad(page.block("18\n").strip().replace("18", "" + version) + " --drop-logical-slots", version);
+            String command = page.block("18\n").strip().replace("18", "" + version);
+            if (version == 18) {
+                upgradeUnderLoad(command + " --drop-logical-slots", version);
+            } else {
+                upgradeWithAConsumer(command, version);
+            }
             n1.await(HEALTH, "^DEGRADED.*upgrade is not finished");
             assertThat(n1.run("regentctl upgrade --status")).contains("keeps the former version");
             System.out.println(n1.start(page.block("--finish"), "y\ny\n").succeeds());
@@ -94,9 +100,41 @@ class MajorUpgradeIT {
                         .isEqualTo("1000|7MB|" + version);
             }
         }
+        assertThat(n1.run("regentctl backup list; regentctl restore --to '" + beforeUpgrades + "'"))
+                .contains("before its last major upgrade", "is running on n1");
+        assertThat(n1.start("regentctl restore --replace-cluster", "main\n").exitsWith(1))
+                .contains("from before a major upgrade");
+        n1.await("regentctl restore --discard", "no restored copy");
         n1.run(
                 "systemctl stop pgregent; mv /usr/lib/postgresql/15/bin/postgres /tmp; regent --validate-config /etc/pgregent; systemctl start pgregent");
         n1.await(HEALTH, "^OK");
+
+        for (Machine lost : cluster.nodes()) {
+            lost.erase();
+        }
+        Machine n2 = cluster.node(2);
+        String init = "regent init --from-backup /var/lib/pgbackrest --nodes 1 --address " + n2.address;
+        assertThat(n2.start(init + " --set $(ls /var/lib/pgbackrest/backup/main | head -1)", "")
+                        .exitsWith(1))
+                .contains("of version 15", "--accept-gap");
+        n2.run(init + " --to '" + beforeUpgrades + "'");
+        n2.awaitTrue("count(*) = 1000 AND " + VERSION + " = 15 FROM kept");
+    }
+
+    /** From version 17 on, a logical slot survives. Its consumer must receive every commit of pgbench. */
+    private void upgradeWithAConsumer(String command, int version) throws Exception {
+        Machine primary = cluster.primary();
+        primary.run("regentctl edit-config --force -s slots.feed.database=app -s slots.feed.plugin=test_decoding");
+        for (Machine machine : cluster.nodes()) {
+            machine.awaitTrue("count(*) = 1 FROM pg_replication_slots WHERE plugin = 'test_decoding'");
+        }
+        primary.await(HEALTH, "^OK");
+        primary.start(
+                "sudo -u postgres /usr/lib/postgresql/18/bin/pg_recvlogical -h /tmp -d app -S feed --start -F1 -s1 -f /tmp/feed",
+                "");
+        upgradeUnderLoad(command, version);
+        String commits = primary.sql("\\c app\nSELECT count(*) FROM pgbench_history");
+        primary.await("grep 'pgbench_history: INSERT' /tmp/feed | sort -u | wc -l", "^" + commits + "$");
     }
 
     private void upgradeUnderLoad(String command, int version) throws Exception {
@@ -202,8 +240,17 @@ class MajorUpgradeIT {
         n1.run("pg_createcluster --start --locale C.UTF-8 --logfile /tmp/log 15 main");
         n1.sql("CREATE TABLE kept AS SELECT 1 AS id");
         DisasterIT.join(n1.start("regent init --adopt --yes --address " + n1.address, ""), cluster.except(n1));
+        // Many guides for Patroni leave such a file behind.
+        cluster.node(2)
+                .run(
+                        "install -d -o postgres /etc/postgresql/15/main; echo \"data_directory = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
         assertThat(n3.run("regentctl upgrade --new-version 18 --force --hold n3"))
-                .contains("NEVER PURGE", "runs PostgreSQL 18");
+                .contains("runs PostgreSQL 18");
+        for (Machine upgraded : cluster.except(n3)) {
+            // Purging the package postgresql-15 runs this.
+            upgraded.run("pg_dropcluster --stop-server 15 main; test -e /var/lib/postgresql/15/*/global/pg_control");
+        }
+        assertThat(n1.run("regentctl restart main n1 --force")).contains("Success");
         n1.sql("INSERT INTO kept VALUES (2)");
         cluster.node(2).awaitTrue("sum(id) = 3 FROM kept");
 
