@@ -149,8 +149,8 @@ final class Session {
 
     /**
      * Returns whether the client has stopped reconnecting, although the session may still be alive on the server. A
-     * server answers any handshake that it rejects with "expired", and during an election a reconnecting client has
-     * received that answer for a live session. So an expiry is final only when a new client is told the same.
+     * server answers any handshake that it rejects with "expired", even for a live session.
+     * So an expiry is final only when a new client is told the same.
      */
     boolean needsNewClient() {
         if (ended) {

@@ -16,6 +16,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.security.MessageDigest;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -150,20 +151,32 @@ final class ClientPortGate {
         private boolean resumes;
         private long session;
 
-        /** Signs the password in ZooKeeper's first message, which is the response to the request for a session. */
+        /**
+         * Signs the password in the response to the request for a session. Another thread sends that, so the replies to later
+         * requests can overtake it, and must wait here.
+         */
         final ChannelHandler signer = new ChannelOutboundHandlerAdapter() {
+            private final List<Runnable> overtaking = new ArrayList<>();
+
             @Override
             public void write(ChannelHandlerContext context, Object message, ChannelPromise promise)
                     throws IOException {
-                context.pipeline().remove(this);
+
                 if (requests == 0 || !(message instanceof ByteBuf frame) || !frame.isReadable()) {
                     context.write(message, promise);
+                    return;
+                }
+                // The response has the protocol version 0 where a reply has its request's number, which is never 0.
+                if (frame.getInt(Integer.BYTES) != 0) {
+                    overtaking.add(() -> context.write(frame, promise));
                     return;
                 }
                 session = frame.getLong(GRANTED_ID);
                 ByteBuf signed = Unpooled.wrappedBuffer(password(frame, GRANTED_ID), signature(session));
                 context.write(withPassword(frame, GRANTED_ID, ByteBufUtil.getBytes(signed)), promise);
                 frame.release();
+                overtaking.forEach(Runnable::run);
+                context.pipeline().remove(this);
             }
         };
 

@@ -127,6 +127,20 @@ class QuorumAttacksIT {
         }
     }
 
+    /** With an unsigned password, an agent would be told at its next reconnection that its lease has expired. This is a race. */
+    @Test
+    void thePasswordIsSignedEvenIfTheAuthenticationIsAnsweredFirst() throws Exception {
+        byte[] early = RawClient.authentication(Ensemble.SECRET);
+        int follower = shared.leader() % 3 + 1;
+        try (RawClient first = new RawClient(socket(shared, follower)).authenticate(Ensemble.SECRET)) {
+            for (int i = 0; i < 3000; i++) {
+                try (RawClient again = new RawClient(socket(shared, follower), first.session, first.password, early)) {
+                    assertThat(again.password).as("connection %d", i).isEqualTo(first.password);
+                }
+            }
+        }
+    }
+
     @Test
     void aStrangersSessionEndsWithItsConnection() throws Exception {
         for (int id = 1; id <= 3; id++) {

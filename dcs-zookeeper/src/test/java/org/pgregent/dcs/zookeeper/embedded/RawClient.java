@@ -1,11 +1,14 @@
 package org.pgregent.dcs.zookeeper.embedded;
 
+import java.io.BufferedOutputStream;
 import java.io.ByteArrayOutputStream;
 import java.io.DataInputStream;
+import java.io.DataOutputStream;
 import java.io.IOException;
 import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.util.Map;
+import java.util.stream.Stream;
 import org.apache.jute.BinaryOutputArchive;
 import org.apache.jute.Record;
 import org.apache.zookeeper.ZooDefs.OpCode;
@@ -28,10 +31,14 @@ public final class RawClient implements AutoCloseable {
         this(socket, 0, new byte[16]);
     }
 
-    RawClient(Socket socket, long resumed, byte[] resumedPassword) throws IOException {
+    /** The early requests are sent without waiting for the session, as client libraries do. */
+    RawClient(Socket socket, long resumed, byte[] resumedPassword, byte[]... early) throws IOException {
         this.socket = socket;
         socket.setSoTimeout(60_000);
-        write(bytes(new ConnectRequest(0, 0, 600_000, resumed, resumedPassword, false)));
+        write(Stream.concat(
+                        Stream.of(bytes(new ConnectRequest(0, 0, 600_000, resumed, resumedPassword, false))),
+                        Stream.of(early))
+                .toArray(byte[][]::new));
         ByteBuffer response = read().position(2 * Integer.BYTES);
         session = response.getLong();
         password = new byte[response.getInt()];
@@ -45,11 +52,15 @@ public final class RawClient implements AutoCloseable {
     }
 
     public RawClient authenticate(String secret) throws IOException, DcsException {
-        EmbeddedSettings settings = settings(secret);
-        call(
-                OpCode.auth,
-                bytes(new AuthPacket(0, "digest", settings.clientAuth().get("digest"))));
+        write(authentication(secret));
+        read();
         return this;
+    }
+
+    static byte[] authentication(String secret) throws IOException, DcsException {
+        return request(
+                OpCode.auth,
+                bytes(new AuthPacket(0, "digest", settings(secret).clientAuth().get("digest"))));
     }
 
     /** Authenticates as another server on the leader's port, or on the election port after the greeting. */
@@ -67,11 +78,15 @@ public final class RawClient implements AutoCloseable {
     }
 
     public void send(int type, byte[] content) throws IOException {
-        write(ByteBuffer.allocate(8 + content.length)
+        write(request(type, content));
+    }
+
+    private static byte[] request(int type, byte[] content) {
+        return ByteBuffer.allocate(8 + content.length)
                 .putInt(1)
                 .putInt(type)
                 .put(content)
-                .array());
+                .array();
     }
 
     /** Returns the error code of the response. */
@@ -80,12 +95,13 @@ public final class RawClient implements AutoCloseable {
         return read().getInt(Integer.BYTES + Long.BYTES);
     }
 
-    private void write(byte[] frame) throws IOException {
-        socket.getOutputStream()
-                .write(ByteBuffer.allocate(4 + frame.length)
-                        .putInt(frame.length)
-                        .put(frame)
-                        .array());
+    private void write(byte[]... frames) throws IOException {
+        DataOutputStream out = new DataOutputStream(new BufferedOutputStream(socket.getOutputStream()));
+        for (byte[] frame : frames) {
+            out.writeInt(frame.length);
+            out.write(frame);
+        }
+        out.flush();
     }
 
     private ByteBuffer read() throws IOException {
