@@ -1,6 +1,7 @@
 package org.pgregent.ctl;
 
 import java.time.Instant;
+import java.time.OffsetDateTime;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -95,14 +96,29 @@ final class RestoreCommand extends CtlCommand {
         return chosen.isPresent() ? BackupAgent.named(this, state, chosen.get()) : BackupAgent.leader(this, state);
     }
 
-    private void restore(BackupAgent agent) throws CtlException {
-        String time = to.get().equals("latest")
+    private String time() throws CtlException {
+        return to.get().equals("latest")
                 ? "latest"
                 : ScheduleParser.parse(to.get(), terminal())
                         .map(given -> given.local().toInstant(given.zone().orElseThrow()))
                         .orElseGet(Instant::now)
                         .toString();
-        agent.run("restore", Map.of("to", time));
+    }
+
+    private void restore(BackupAgent agent) throws CtlException {
+        agent.run("restore", Map.of("to", time()));
+    }
+
+    /** An operator who has interrupted the command to correct the time must not get the first one. */
+    private void requireSameTime(BackupAgent agent) throws CtlException {
+        String copy = String.valueOf(agent.ask("jobs", Map.of()).get("copy"));
+        String running = copy.matches("\\d.*")
+                ? OffsetDateTime.parse(copy.replace(' ', 'T')).toInstant().toString()
+                : "latest";
+        if (copy.isEmpty() || !running.equals(time())) {
+            throw new CtlException(
+                    "the cluster is already being replaced with another copy: abort that with --cancel, or follow it without --to");
+        }
     }
 
     private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
@@ -133,6 +149,8 @@ final class RestoreCommand extends CtlCommand {
                             !noDrain,
                             "highest_timeline",
                             agent.ask("timeline", Map.of()).getOrDefault("highest", 0))));
+        } else if (to.isPresent()) {
+            requireSameTime(agent);
         }
         dialog.follow(key);
         terminal()

@@ -74,6 +74,7 @@ final class FromBackup {
     private final Options options;
     private final RebuiltDatabase database;
     private final BackupCatalog catalog;
+    private final boolean ofFormerVersion;
     private final Optional<Instant> time;
     private final Map<String, Object> saved = new TreeMap<>();
     private final Map<String, Object> postgresql = new TreeMap<>();
@@ -108,7 +109,8 @@ final class FromBackup {
         this.catalog = current.having(
                 backup -> options.label.map(backup.label()::equals).orElse(true)
                         && time.map(backup::reaches).orElse(true));
-        if (!catalog.equals(current) && time.isEmpty() && !options.acceptGap) {
+        this.ofFormerVersion = !catalog.equals(current);
+        if (ofFormerVersion && time.isEmpty() && !options.acceptGap) {
             throw new SetupException(
                     "the backup is of version %s, from before the change to version %s, so all later commits would be missing: to go on without them, add --accept-gap"
                             .formatted(catalog.version(), current.version()));
@@ -259,7 +261,9 @@ final class FromBackup {
 
     String advice() {
         return "BACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
-                + options.location.orElseThrow() + "' with its options.";
+                + (ofFormerVersion
+                        ? "...' with a new path, because the repository has gone on to another version."
+                        : options.location.orElseThrow() + "' with its options.");
     }
 
     /** Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one here. */

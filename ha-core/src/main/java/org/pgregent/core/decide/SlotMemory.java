@@ -1,5 +1,6 @@
 package org.pgregent.core.decide;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -29,6 +30,9 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
         implements Memory.Part {
 
     static final SlotMemory NONE = new SlotMemory(Map.of(), List.of(), List.of(), false);
+
+    /** A slot whose database is missing never appears, and the wait for it must end before the leader's wait for this node. */
+    private static final Duration CREATION_TIME = Duration.ofSeconds(5);
 
     SlotMemory updated(Situation s) {
         LogicalSlots wanted = s.logicalSlots();
@@ -66,7 +70,8 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
         // The first primary of a generation is about to create its slots, and waits for the copies before clients
         // return.
         boolean awaited = s.cluster().change().isStarting()
-                && !absent.isEmpty()
+                && !(s.isRecent(Optional.of(s.memory().generation().sinceNanos()), CREATION_TIME) ? absent : missing)
+                        .isEmpty()
                 && s.memory().failure(TaskKind.FETCH_SLOTS).isEmpty();
         return new SlotMemory(safe, usable, missing, awaited || !missing.isEmpty() && mayStayAsynchronous(s));
     }

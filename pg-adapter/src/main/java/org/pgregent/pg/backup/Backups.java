@@ -15,6 +15,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
@@ -241,11 +242,14 @@ public final class Backups implements AutoCloseable {
     /** After an upgrade, pgBackRest archives nothing until the primary has told it of the new database. */
     private BackupCatalog catalog(Repository repository) throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
+        // 'regent recover' on a held standby returns to the former database without a generation.
+        Optional<String> own = cluster()
+                .generation()
+                .map(now -> now.system().value())
+                .or(() -> cluster().systemId().map(SystemId::value).filter(id -> catalog.databases()
+                        .anyMatch(each -> each.system().equals(id))));
         if (seen.filter(Observation::isPrimary).isEmpty()
-                || cluster()
-                        .generation()
-                        .filter(now -> !now.system().value().equals(catalog.system()))
-                        .isEmpty()) {
+                || own.filter(id -> !id.equals(catalog.system())).isEmpty()) {
             return catalog;
         }
         repository.upgrade();

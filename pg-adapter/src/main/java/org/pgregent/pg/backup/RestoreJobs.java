@@ -131,8 +131,9 @@ public final class RestoreJobs {
             throws PostgresException, IOException, InterruptedException {
         String target = time.map(RecoveryServer::target).orElse(RestoredCopy.LATEST);
         if (copy.target().filter(other -> !other.equals(target)).isPresent()) {
-            throw new PostgresException("this node has a copy as of "
-                    + copy.target().get() + ": remove it with 'regentctl restore --discard' first");
+            throw new PostgresException(
+                    "this node has a copy as of " + copy.target().get()
+                            + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
         } else if (copy.target().isEmpty()) {
             BackupCatalog catalog = repository
                     .catalog()

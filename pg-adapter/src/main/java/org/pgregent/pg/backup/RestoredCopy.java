@@ -5,6 +5,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -100,12 +102,17 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
             // Replaying CREATE TABLESPACE would link the copy to the live server's files. It must fail instead.
             Files.setPosixFilePermissions(data().resolve("pg_tblspc"), PosixFilePermissions.fromString("r-x------"));
             progress.accept("Replaying WAL");
+            Instant began = Instant.now().truncatedTo(ChronoUnit.SECONDS);
             String last = target.equals(LATEST) ? repository.catalog().lastSegment() : "";
             server().recover();
             if (!last.isEmpty()) {
                 RecoveryServer.requireEnd(server().lastReplayedSegment(), last, "give a time before the gap");
             }
-            AtomicFiles.write(directory().resolve("target"), target, AtomicFiles.PRIVATE_FILE);
+            // The archive goes on, so a later request for its end must not take this copy.
+            AtomicFiles.write(
+                    directory().resolve("target"),
+                    target.equals(LATEST) ? LATEST + " as it was at " + began : target,
+                    AtomicFiles.PRIVATE_FILE);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();
             throw e;

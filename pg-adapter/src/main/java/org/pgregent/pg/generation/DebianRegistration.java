@@ -37,6 +37,12 @@ record DebianRegistration(Path dataDir, int newVersion) {
                     file.getKey(),
                     file.getValue().getBytes(StandardCharsets.ISO_8859_1),
                     Files.getPosixFilePermissions(file.getKey()));
+            Path included = file.getKey().resolveSibling("conf.d");
+            if (Files.isWritable(included)) {
+                Files.writeString(
+                        included.resolve("README"),
+                        "A purge would remove this directory if it were empty, and PostgreSQL needs it.\n");
+            }
         }
     }
 

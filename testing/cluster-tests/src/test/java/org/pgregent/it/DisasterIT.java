@@ -46,6 +46,20 @@ class DisasterIT {
         n3.await("! ls -d /var/lib/postgresql/15/*next", "");
         assertThat(cluster.primary()).isSameAs(n2);
 
+        // An operator who gives another time is told of the replacement that waits for n3's disk, and cancels it.
+        n3.run(
+                "mv /usr/bin/sync /usr/bin/sync.real; printf '#!/bin/sh\\nsleep 600' >/usr/bin/sync; chmod 755 /usr/bin/sync");
+        SetupProcess canceled = n2.start("regentctl restore --replace-cluster --member n1 --no-drain", "main\n");
+        canceled.awaitOutput("carrying out");
+        SetupProcess repeated = n1.start(replace.strip() + " --to '" + early + "'", "");
+        repeated.awaitOutput("carrying out");
+        assertThat(n1.start(replace.strip() + " --to '" + late + "'", "").exitsWith(1))
+                .contains("another copy");
+        n3.run("regentctl restore --cancel; mv /usr/bin/sync.real /usr/bin/sync");
+        assertThat(canceled.exitsWith(1)).contains("aborted");
+        repeated.exitsWith(1);
+        n3.await("! ls -d /var/lib/postgresql/15/*next", "");
+
         // n3 misses the replacement. Alone, it must not lead with its former data.
         n3.run("systemctl stop pgregent");
         n1.await("regentctl list -f tsv | wc -l", "3");
@@ -74,8 +88,13 @@ class DisasterIT {
         n1.start(page.block("--discard-former"), "y\n").succeeds();
         cluster.onAll("test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
 
+        n1.run("regentctl backup now; regentctl restore --to latest");
+        assertThat(n1.start("regentctl restore --replace-cluster --to latest", "main\n")
+                        .exitsWith(1))
+                .contains("as it was at", "--discard");
+
         // No node can start any more.
-        n1.run("regentctl backup now");
+
         cluster.onAll("systemctl stop pgregent; rm /var/lib/postgresql/15/ha/global/pg_control", n1);
         cluster.onAll("systemctl start pgregent");
         for (Machine machine : cluster.nodes()) {
@@ -143,6 +162,11 @@ class DisasterIT {
         String file = n1.run("find /mnt/shared/s3 -name '" + segment + "-*'").strip();
         n3.run("mv " + file + " /mnt/shared/hidden; pkill -HUP rclone");
         assertThat(n1.start(init, keys).exitsWith(1)).contains("--accept-gap");
+        assertThat(n1.start(init + " --accept-gap --nodes 1 --cluster test", keys)
+                        .succeeds())
+                .contains("last attempt");
+        n1.awaitTrue("max(id) < 3 FROM orders");
+        n1.erase();
         n3.run("mv /mnt/shared/hidden " + file + "; pkill -HUP rclone");
         n1.run("! grep -rl hush- /var/lib/postgresql");
         began = System.nanoTime();

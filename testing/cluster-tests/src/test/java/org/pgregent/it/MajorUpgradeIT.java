@@ -176,6 +176,12 @@ class MajorUpgradeIT {
         assertThat(n3.start(upgrade + " --max-pause 2", "").exitsWith(1)).contains("aborted", "not complete after 2 s");
         assertThat(cluster.primary()).isSameAs(n1);
 
+        n1.run("echo PREPARE >/run/hang");
+        SetupProcess canceled = n3.start(upgrade + " --no-drain", "");
+        n1.await("test -e /tmp/hangs", "");
+        n1.run(": >/run/hang; regentctl upgrade --cancel");
+        assertThat(canceled.exitsWith(1)).contains("aborted");
+
         SetupProcess lost = loseIn("CONVERT", n1, n3, upgrade);
         assertThat(lost.exitsWith(1)).contains("aborted", "n1 is no longer the leader");
         Machine second = cluster.primary(cluster.except(n1));
@@ -240,19 +246,24 @@ class MajorUpgradeIT {
         n1.run("pg_createcluster --start --locale C.UTF-8 --logfile /tmp/log 15 main");
         n1.sql("CREATE TABLE kept AS SELECT 1 AS id");
         DisasterIT.join(n1.start("regent init --adopt --yes --address " + n1.address, ""), cluster.except(n1));
+        n1.run(
+                "regentctl backup enable --repo /var/lib/pgbackrest --force; regentctl edit-config --force -s postgresql.backup.drill_days=0; regentctl switchover --force --candidate n1 || true");
+        assertThat(cluster.primary()).isSameAs(n1);
         // Many guides for Patroni leave such a file behind.
         cluster.node(2)
                 .run(
-                        "install -d -o postgres /etc/postgresql/15/main; echo \"data_directory = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
+                        "install -d -o postgres /etc/postgresql/15/main{,/conf.d}; echo \"data_directory = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
         assertThat(n3.run("regentctl upgrade --new-version 18 --force --hold n3"))
                 .contains("runs PostgreSQL 18");
         for (Machine upgraded : cluster.except(n3)) {
             // Purging the package postgresql-15 runs this.
             upgraded.run("pg_dropcluster --stop-server 15 main; test -e /var/lib/postgresql/15/*/global/pg_control");
         }
+        cluster.node(2).run("test -d /etc/postgresql/15/main/conf.d");
         assertThat(n1.run("regentctl restart main n1 --force")).contains("Success");
         n1.sql("INSERT INTO kept VALUES (2)");
         cluster.node(2).awaitTrue("sum(id) = 3 FROM kept");
+        n1.run("regentctl backup now");
 
         for (Machine lost : cluster.except(n3)) {
             lost.powerOff();
@@ -263,5 +274,6 @@ class MajorUpgradeIT {
         GuideCluster.printTime("recovering the last machine", began);
         assertThat(n3.sql("INSERT INTO kept VALUES (4); SELECT sum(id), " + VERSION + " FROM kept"))
                 .isEqualTo("5|15");
+        n3.await("regentctl backup verify", "has passed");
     }
 }
