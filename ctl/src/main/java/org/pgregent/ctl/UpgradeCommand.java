@@ -236,6 +236,8 @@ final class UpgradeCommand extends CtlCommand {
                             !noDrain,
                             "lost_slots",
                             slots,
+                            "trust_schema",
+                            trustSchema,
                             "pause_seconds",
                             maxPause.orElse(60 + 3 * seconds),
                             "hold",

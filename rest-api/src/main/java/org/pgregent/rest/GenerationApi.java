@@ -123,6 +123,7 @@ public record GenerationApi(
                 cluster,
                 key.with(Field.VERSION, number(request, "version"))
                         .with(Field.PAUSE_SECONDS, number(request, "pause_seconds"))
+                        .with(Field.TRUST_SCHEMA, Boolean.TRUE.equals(request.get("trust_schema")) ? "true" : "")
                         .with(Field.HOLD_BYTES, number(request, "hold_mb") << 20)
                         .with(Field.HOLD_SECONDS, number(request, "hold_seconds"))
                         .with(

@@ -48,6 +48,8 @@ public record GenerationKey(SortedMap<String, String> fields) {
         HOLD_SECONDS,
         /** The logical slots whose loss the operator has accepted. */
         LOST_SLOTS,
+        /** The operator accepts that the code of ordinary users runs as a superuser. */
+        TRUST_SCHEMA,
         /** The primary's shutdown checkpoint. */
         CHECKPOINT,
         /** The generation that the held standby's data becomes. */

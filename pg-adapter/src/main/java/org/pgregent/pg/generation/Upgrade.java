@@ -148,6 +148,9 @@ public final class Upgrade {
         if (PgVersions.ofDataDirectory(data.live()) >= 15) {
             options.add("--archive_library=");
         }
+        if (key.text(Field.TRUST_SCHEMA).isEmpty()) {
+            UntrustedCode.requireNoneInData(programs, data.live(), options);
+        }
         try {
             tool.convert(data.live(), data.directory(), options, progress);
         } catch (PostgresException e) {

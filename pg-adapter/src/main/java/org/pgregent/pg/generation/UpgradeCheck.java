@@ -44,11 +44,6 @@ final class UpgradeCheck {
             UNION SELECT 'WAL has been waiting for the archiver for a minute: repair archive_command' FROM pg_ls_archive_statusdir()
               WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'""";
 
-    /** PostgreSQL calls such functions and constraints while a superuser restores the schema. */
-    private static final String OWNERS_OF_CODE = """
-            SELECT DISTINCT rolname FROM pg_roles WHERE NOT rolsuper AND oid IN (
-              SELECT proowner FROM pg_proc UNION SELECT typowner FROM pg_type JOIN pg_constraint ON contypid = pg_type.oid)""";
-
     /** pg_dump locks all tables at once, and clients would then fail too. */
     private static final String NEEDED_LOCKS = """
             SELECT needed FROM (SELECT count(*) * 5 / 4 / current_setting('max_connections')::int AS needed FROM pg_class WHERE relkind IN ('r', 'p')) tables
@@ -149,8 +144,9 @@ final class UpgradeCheck {
                 upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
             libraries.addAll(upgrade.query(
                     database, "SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384"));
-            List<String> owners =
-                    trustsSchema || !seen.postgres().isPrimary() ? List.of() : upgrade.query(database, OWNERS_OF_CODE);
+            List<String> owners = trustsSchema || !seen.postgres().isPrimary()
+                    ? List.of()
+                    : upgrade.query(database, UntrustedCode.OWNERS);
             if (!owners.isEmpty()) {
                 obstacles.add(
                         "any pg_upgrade, and also its rehearsal, runs functions and domain constraints as a superuser, and "
@@ -294,6 +290,9 @@ final class UpgradeCheck {
                 "--no-role-passwords",
                 "--lock-wait-timeout=60000",
                 "--file=" + dump);
+        if (!trustsSchema) {
+            UntrustedCode.requireNoneInDump(dump, upgrade.query("SELECT rolname FROM pg_roles WHERE rolsuper"));
+        }
         tool.initialize(tool.former(), former.data(), List.of());
         tool.run(
                         List.of(

@@ -253,6 +253,18 @@ class MajorUpgradeIT {
         cluster.node(2)
                 .run(
                         "install -d -o postgres /etc/postgresql/15/main{,/conf.d}; echo \"data_directory = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
+        // A user waits until the check has passed, and then plants code for pg_upgrade to run.
+        n1.sql("CREATE USER app; CREATE DATABASE U&\"-\\00e4 %s\" OWNER app");
+        SetupProcess checked = n3.start(
+                "{ until [ -e /run/planted ]; do sleep 0.1; done; echo y; } | regentctl upgrade --new-version 18", "");
+        checked.awaitOutput("can be upgraded");
+        String inThatDatabase = "SELECT datname FROM pg_database WHERE datname ~ '^-' \\gset\n\\c :\"datname\"\n";
+        n1.sql(inThatDatabase + "SET ROLE app; CREATE FUNCTION planted() RETURNS int IMMUTABLE RETURN 1");
+        n3.run("touch /run/planted");
+        assertThat(checked.exitsWith(1)).contains("aborted", "has just created a function");
+        assertThat(cluster.primary()).isSameAs(n1);
+        n1.sql(inThatDatabase + "DROP FUNCTION planted");
+
         assertThat(n3.run("regentctl upgrade --new-version 18 --force --hold n3"))
                 .contains("runs PostgreSQL 18");
         for (Machine upgraded : cluster.except(n3)) {
