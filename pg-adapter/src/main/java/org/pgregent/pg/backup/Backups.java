@@ -85,6 +85,8 @@ public final class Backups implements AutoCloseable {
     /** Passes on what an HA cycle has seen, and returns the value of {@link BackupRecords#FIELD}. It does not block. */
     public Map<String, Long> update(Observation now) {
         boolean first = seen.isEmpty();
+        boolean demoted = seen.filter(last -> last.postgres().mayBeWritable()).isPresent()
+                && !now.postgres().mayBeWritable();
         seen = Optional.of(now);
         now.cluster().generation().ifPresent(records::enter);
         if (first) {
@@ -92,7 +94,7 @@ public final class Backups implements AutoCloseable {
             repeat(this::schedule);
         }
         // pgBackRest's locks are per machine, so the next leader could start a second backup.
-        if (now.backup().isEmpty() || !now.postgres().runsAsPrimary()) {
+        if (now.backup().isEmpty() || demoted) {
             backup.cancel();
         }
         return records.all();
@@ -181,11 +183,11 @@ public final class Backups implements AutoCloseable {
         BackupCatalog current = list(repository).currentIn(now.cluster());
         BackupSchedule due = new BackupSchedule(current, records, Instant.now());
         nextListing = Deadline.in(LISTING_INTERVAL);
-        boolean archives = !now.postgres().pendingRestart().containsKey("archive_mode");
+
         if (now.isPrimary()
-                && archives
                 && (backupFailure().isEmpty() || nextBackup.hasPassed())
-                && due.isBackupDue(tablespaces)) {
+                && due.isBackupDue(tablespaces)
+                && !query("SHOW archive_mode").equals("off")) {
             nextBackup = Deadline.in(RETRY_INTERVAL);
             backup.start("backup", progress -> backUp(repository, false, progress));
         } else if (now.runsDrills()
@@ -258,16 +260,11 @@ public final class Backups implements AutoCloseable {
 
     private String backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
             throws PostgresException, InterruptedException {
-        String command = repository.settings().command(files.config(), "archive-push %p");
-        for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(3));
-                !command.equals(sql.query(
-                        "reading archive_command",
-                        Deadline.in(TIMEOUT),
-                        statement -> LocalSql.text(statement, "SHOW archive_command")));
-                wait.pause(Duration.ofMillis(500))) {
-            wait.require(
-                    "waiting for archive_command to take effect, which ALTER SYSTEM or a pending restart can prevent");
-        }
+        await("SELECT pg_is_in_recovery()", "f", "waiting for this node's promotion");
+        await(
+                "SHOW archive_command",
+                repository.settings().command(files.config(), "archive-push %p"),
+                "waiting for archive_command to take effect, which ALTER SYSTEM or a pending restart can prevent");
         // pgBackRest refuses to work until the first checkpoint after a promotion has ended.
         sql.checkpoint(Deadline.in(RETRY_INTERVAL));
         boolean full = requestedFull
@@ -283,6 +280,18 @@ public final class Backups implements AutoCloseable {
                         taken.label(),
                         taken.bytes() >> 20,
                         Duration.between(taken.start(), taken.stop()).toSeconds());
+    }
+
+    private void await(String query, String expected, String activity) throws PostgresException, InterruptedException {
+        for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(3));
+                !expected.equals(query(query));
+                wait.pause(Duration.ofMillis(500))) {
+            wait.require(activity);
+        }
+    }
+
+    private String query(String text) throws PostgresException, InterruptedException {
+        return sql.query("preparing a backup", Deadline.in(TIMEOUT), statement -> LocalSql.text(statement, text));
     }
 
     /** A recovery to a time stops at the next commit, so this makes one. */

@@ -84,6 +84,7 @@ class BackupIT {
         assertThat(n1.start(enable, "the-access-key\nhush-secret\nhush-phrase\nhush-phrase\ny\n")
                         .succeeds())
                 .contains("Switched over", "Backups are enabled");
+        backUpDuringAPromotion();
         Machine primary = loseWithUnarchivedWal(cluster.primary());
         undoADropTable(page, primary);
         assertThat(primary.run("regentctl backup verify")).contains("The drill has passed");
@@ -126,6 +127,19 @@ class BackupIT {
         last.run(
                 "sleep 1; sudo -u postgres psql -c \"SELECT pg_backup_start('nightly', true)\" -c 'SELECT 1 FROM pg_backup_stop()'");
         last.await("! { " + HEALTH + "; } | grep gap", "");
+    }
+
+    /** A switchover can return before the promotion, as can the rolling restart of 'backup enable'. */
+    private void backUpDuringAPromotion() throws Exception {
+        Machine next = cluster.except(cluster.primary()).get(0);
+        next.run("""
+            printf '#!/bin/sh\\nuntil grep -q "Starting the backup" /run/agent.log; do sleep 0.1; done; sleep 3' | install /dev/stdin /usr/bin/fence
+            echo 'postgresql: {pre_promote: /usr/bin/fence}' >/etc/pgregent/fence.yml
+            : >/run/agent.log; kill -HUP $(cat /run/agent.pid)""");
+        SetupProcess switchover = next.start("regentctl switchover --force --candidate " + next.name, "");
+        next.await("pgrep -x fence", "");
+        assertThat(next.run("regentctl backup now")).contains("took");
+        switchover.succeeds();
     }
 
     private static String fails(Machine machine, String script) throws Exception {

@@ -96,4 +96,55 @@ class KubernetesPageIT {
             node.run("kubectl exec pg-0 -- regentctl explain");
         }
     }
+
+    /** Pods lose their addresses, their processes and all files outside their volumes, which machines do not. */
+    @Test
+    void aClusterIsBackedUpUpgradedAndPutBack() throws Exception {
+        DocSection.INSTALL.runOn(node);
+        Pods pods = Pods.of(node, "pg");
+        pods.awaitHealthy();
+        mountProgramsAndRepository();
+        String ctl = "kubectl exec -i pg-0 -- regentctl ";
+        node.run(ctl + "edit-config --force -s postgresql.backup.drill_days=0");
+        try (Workload load = new Workload(pods)) {
+            DocSection.ARCHIVE.runOn(node);
+            pods.awaitHealthy();
+            assertThat(DocSection.MAJOR_UPGRADE.runOn(node))
+                    .contains("runs PostgreSQL 18")
+                    .doesNotContain("is cloned");
+            node.run("kubectl delete pods -l cluster-name=pg");
+            load.awaitWrite();
+            node.await("the held standby", () -> node.run("kubectl logs -l cluster-name=pg --tail=-1")
+                    .contains("keeps the former version"));
+            node.await("the other standby", () -> node.run(ctl + "list").contains("streaming"));
+            System.out.println(node.run(ctl + "upgrade --finish --force"));
+            load.verify();
+            node.run("kubectl delete pvc/data-pg-2 pod/pg-2");
+            load.verify();
+        }
+
+        node.run(ctl + "backup now");
+        pods.sql("create table orders as select 1 from pg_sleep(1.1)");
+        String before = pods.sql("select now()").get(0);
+        pods.sql("drop table orders");
+        System.out.println(node.run(ctl + "restore --replace-cluster --to '" + before + "' <<<pg"));
+        pods.awaitHealthy();
+        assertThat(pods.sql("select current_setting('server_version_num')::int / 10000 from orders"))
+                .containsExactly("18");
+    }
+
+    /** The programs find their libraries at the path where they were installed. */
+    private void mountProgramsAndRepository() throws Exception {
+        node.run("""
+            next=$(dirname "$("$REPOSITORY/bin/dev/install-test-tools" --postgres 18)")
+            tools=$(dirname "$(flock /run/lock/pgregent-guides "$REPOSITORY/bin/dev/install-current" tools)")
+            install -d -o 999 backups
+            kubectl patch statefulset pg --patch "spec: {template: {spec: {
+              volumes: [{name: next, hostPath: {path: $next}}, {name: tools, hostPath: {path: $tools}}, {name: backups, hostPath: {path: $PWD/backups}}],
+              containers: [{name: postgres, volumeMounts: [
+                {name: next, mountPath: $next}, {name: next, mountPath: /usr/lib/postgresql/18}, {name: backups, mountPath: /backups},
+                {name: tools, mountPath: $tools}, {name: tools, subPath: bin/pgbackrest, mountPath: /usr/bin/pgbackrest}]}]}}}"
+            kubectl delete pods -l cluster-name=pg
+            """);
+    }
 }
