@@ -131,7 +131,7 @@ class DisasterIT {
         n2.powerOff();
         long began = System.nanoTime();
         System.out.println(n3.start(recover, "main\n").succeeds());
-        n3.sql("INSERT INTO orders VALUES (2)");
+        n3.sql("INSERT INTO orders VALUES (2); SELECT pg_switch_wal()");
         GuideCluster.printTime("recovering the last machine", began);
 
         for (Machine lost : List.of(n1, n2)) {
@@ -165,7 +165,7 @@ class DisasterIT {
         assertThat(n1.start(init + " --accept-gap --nodes 1 --cluster test", keys)
                         .succeeds())
                 .contains("last attempt");
-        n1.awaitTrue("max(id) < 3 FROM orders");
+        n1.awaitTrue("sum(id) = 3 FROM orders");
         n1.erase();
         n3.run("mv /mnt/shared/hidden " + file + "; pkill -HUP rclone");
         n1.run("! grep -rl hush- /var/lib/postgresql");

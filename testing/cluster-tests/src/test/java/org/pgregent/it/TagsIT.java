@@ -138,7 +138,7 @@ class TagsIT {
     private static void awaitSlots(ClusterHarness harness, DemoNode node, String names) throws Exception {
         harness.awaitValue(
                 node,
-                "SELECT 1 FROM pg_replication_slots HAVING string_agg(slot_name, ',' ORDER BY slot_name) = '" + names
-                        + "'");
+                "SELECT 1 FROM pg_replication_slots WHERE NOT temporary HAVING string_agg(slot_name, ',' ORDER BY slot_name) = '"
+                        + names + "'");
     }
 }
