@@ -43,10 +43,13 @@ public final class HarmlessSettings {
             + "|full_page_writes|summarize_wal|(superuser_)?reserved_connections|restart_after_crash|compute_query_id"
             + "|default_(statistics_target|transaction_\\w+|toast_compression|text_search_config)|plan_cache_mode"
             + "|constraint_exclusion|client_(min_messages|connection_check_interval)|datestyle|intervalstyle|timezone"
-            + "|bytea_output|extra_float_digits|synchronized_standby_slots|\\w+\\.max_\\w+");
+            + "|bytea_output|extra_float_digits|synchronous_standby_names|synchronized_standby_slots|\\w+\\.max_\\w+");
 
     /** No such value is a path or a command line, and only an installed library has such a name. */
     private static final Pattern WORDS = Pattern.compile("[\\w .,+-]*|[A-Z]\\w+(/[A-Z][\\w+-]+)+");
+
+    /** These parameters need other characters, and no value of theirs names a file. */
+    private static final Set<String> FREE_TEXT = Set.of("log_line_prefix", "synchronous_standby_names");
 
     private HarmlessSettings() {}
 
@@ -105,7 +108,7 @@ public final class HarmlessSettings {
         return path.size() == 3
                 && List.of("parameters", "recovery_conf").contains(path.get(1))
                 && PARAMETER.matcher(parameter).matches()
-                && (plain || parameter.equals("log_line_prefix"));
+                && (plain || FREE_TEXT.contains(parameter));
     }
 
     private static Map<?, ?> map(@Nullable Object value) {

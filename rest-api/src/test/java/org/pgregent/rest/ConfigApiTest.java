@@ -127,6 +127,8 @@ class ConfigApiTest {
                         200,
                         "TimeZone",
                         "Europe/Berlin",
+                        "synchronous_standby_names",
+                        "ANY 1 (*)",
                         "log_line_prefix",
                         "%m [%p] "));
         assertThat(api.patch(Map.of("ttl", 40, "postgresql", harmless), false).status())

@@ -75,7 +75,7 @@ class ReloadIT {
 
             // Set postgresql.database in the dynamic configuration. The node's local file does not override it, so the
             // agent must reconnect to template1.
-            OperationsIT.configure(node, "{\"postgresql\": {\"database\": \"template1\"}}");
+            Restores.ctl(node, "", "edit-config --force -s postgresql.database=template1");
             harness.await("the agent to connect to template1", () -> harness.query(
                             node, "SELECT datname FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'")
                     .equals(Optional.of("template1")));
