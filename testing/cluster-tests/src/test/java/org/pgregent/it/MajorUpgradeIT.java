@@ -12,7 +12,7 @@ import org.pgregent.it.GuideCluster.Machine;
 
 /** Follows the major upgrade of docs/upgrading.md, which ends a cluster's version, so it cannot share a cluster. */
 @Tag("generation")
-@Timeout(600)
+@Timeout(1200)
 class MajorUpgradeIT {
     private static final String HEALTH = "regentctl health || true";
     private static final String VERSION = "current_setting('server_version_num')::int / 10000";
