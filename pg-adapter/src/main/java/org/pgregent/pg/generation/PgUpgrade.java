@@ -98,7 +98,8 @@ record PgUpgrade(
                         .filter(step -> step.matches("(Creating dump of database|Restoring database|Linking user).*"))
                         .ifPresent(step -> progress.accept("pg_upgrade: " + step.replaceFirst(" +ok$", ": done"))));
         if (!result.isSuccess()) {
-            throw new PostgresException("pg_upgrade has failed: " + reason(result.lines(), to));
+            throw new PostgresException("pg_upgrade has failed: " + reason(result.lines(), to)
+                    + " (the new version's minor release should be as recent as the former's)");
         }
     }
 

@@ -100,10 +100,10 @@ class KubernetesPageIT {
     /** Pods lose their addresses, their processes and all files outside their volumes, which machines do not. */
     @Test
     void aClusterIsBackedUpUpgradedAndPutBack() throws Exception {
+        mountProgramsAndRepository();
         DocSection.INSTALL.runOn(node);
         Pods pods = Pods.of(node, "pg");
         pods.awaitHealthy();
-        mountProgramsAndRepository();
         String ctl = "kubectl exec -i pg-0 -- regentctl ";
         node.run(ctl + "edit-config --force -s postgresql.backup.drill_days=0");
         try (Workload load = new Workload(pods)) {
@@ -133,18 +133,24 @@ class KubernetesPageIT {
                 .containsExactly("18");
     }
 
-    /** The programs find their libraries at the path where they were installed. */
+    /**
+     * The programs find their libraries at the path where they were installed. Both versions come from one source, because
+     * pg_upgrade can fail if the former has a more recent minor release, as the image's security updates do.
+     */
     private void mountProgramsAndRepository() throws Exception {
         node.run("""
             next=$(dirname "$("$REPOSITORY/bin/dev/install-test-tools" --postgres 18)")
             tools=$(dirname "$(flock /run/lock/pgregent-guides "$REPOSITORY/bin/dev/install-current" tools)")
-            install -d -o 999 backups
+            former=$(dirname "$("$REPOSITORY/bin/dev/install-test-tools" --postgres 17)")
+                install -d -o 999 backups
+                sed 's/replicas: 3/replicas: 0/' examples/kubernetes/statefulset.yaml | kubectl apply -f -
             kubectl patch statefulset pg --patch "spec: {template: {spec: {
-              volumes: [{name: next, hostPath: {path: $next}}, {name: tools, hostPath: {path: $tools}}, {name: backups, hostPath: {path: $PWD/backups}}],
+              volumes: [{name: former, hostPath: {path: $former}},
+                    {name: next, hostPath: {path: $next}}, {name: tools, hostPath: {path: $tools}}, {name: backups, hostPath: {path: $PWD/backups}}],
               containers: [{name: postgres, volumeMounts: [
-                {name: next, mountPath: $next}, {name: next, mountPath: /usr/lib/postgresql/18}, {name: backups, mountPath: /backups},
+                {name: former, mountPath: $former}, {name: former, mountPath: /usr/lib/postgresql/15},
+                    {name: next, mountPath: $next}, {name: next, mountPath: /usr/lib/postgresql/18}, {name: backups, mountPath: /backups},
                 {name: tools, mountPath: $tools}, {name: tools, subPath: bin/pgbackrest, mountPath: /usr/bin/pgbackrest}]}]}}}"
-            kubectl delete pods -l cluster-name=pg
             """);
     }
 }
