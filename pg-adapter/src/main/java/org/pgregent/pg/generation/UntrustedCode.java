@@ -13,11 +13,14 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.backup.RecoveryServer;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
@@ -55,8 +58,7 @@ final class UntrustedCode {
     /** Opens each database of a stopped server in single-user mode. Blocks. */
     static void requireNoneInData(Programs programs, Path data, List<String> options)
             throws PostgresException, InterruptedException {
-        List<String> server = new ArrayList<>(RecoveryServer.BOUND);
-        server.addAll(List.of(
+        List<String> server = new ArrayList<>(List.of(
                 programs.find("postgres").toString(),
                 "--single",
                 "-D",
@@ -92,10 +94,9 @@ final class UntrustedCode {
                 List.of("sh", "-c", "name=$(printf \"$0.\") && exec \"$@\" -- \"${name%.}\"", octal.toString()));
         command.addAll(server);
         List<String> values = new ArrayList<>();
-        Commands.Result result = Commands.run(
-                command, Commands.C_LOCALE, sql + "\n", Deadline.in(TIMEOUT), line -> Optional.of(VALUE.matcher(line))
-                        .filter(Matcher::lookingAt)
-                        .ifPresent(value -> values.add(value.group(1))));
+        Commands.Result result = runToItsEnd(command, sql + "\n", line -> Optional.of(VALUE.matcher(line))
+                .filter(Matcher::lookingAt)
+                .ifPresent(value -> values.add(value.group(1))));
         if (!result.isSuccess()) {
             // The output can name databases, and the exception's text goes to the DCS.
             LoggerFactory.getLogger(UntrustedCode.class)
@@ -104,6 +105,23 @@ final class UntrustedCode {
                     "cannot look for the code of ordinary users: read the agent's log, or add --trust-schema");
         }
         return values;
+    }
+
+    /** An interrupt would kill the server, and the crash recovery would empty the unlogged tables. It exits after its input. */
+    private static Commands.Result runToItsEnd(List<String> command, String input, Consumer<String> onLine)
+            throws PostgresException, InterruptedException {
+        FutureTask<Commands.Result> run =
+                new FutureTask<>(() -> Commands.run(command, Commands.C_LOCALE, input, Deadline.in(TIMEOUT), onLine));
+        CompletableFuture.runAsync(run, work -> new Thread(work, "single-user server").start())
+                .join();
+        if (Thread.interrupted()) {
+            throw new InterruptedException("looking for the code of ordinary users");
+        }
+        try {
+            return run.get();
+        } catch (ExecutionException e) {
+            throw new PostgresException("PostgreSQL did not run to its end in single-user mode", e);
+        }
     }
 
     private static PostgresException found() {

@@ -1,14 +1,21 @@
 package org.pgregent.pg.generation;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.FutureTask;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.pg.process.Programs;
 
 class UntrustedCodeTest {
     @ParameterizedTest
@@ -29,5 +36,29 @@ class UntrustedCodeTest {
         Files.writeString(dump, "-- Name: " + heading + "\n", StandardOpenOption.APPEND);
         assertThatThrownBy(() -> UntrustedCode.requireNoneInDump(dump, List.of("postgres")))
                 .hasMessageContaining("ordinary user");
+    }
+
+    @Test
+    @Timeout(60)
+    void aCancellationLetsTheServerShutDown(@TempDir Path directory) throws Exception {
+        Path server = Files.writeString(directory.resolve("postgres"), """
+            #!/bin/sh
+            cd "$3"; cat >/dev/null; touch started; sleep 1; touch stopped
+            printf '\\t 1: value = "61"\\n'
+            """);
+        assertThat(server.toFile().setExecutable(true)).isTrue();
+        FutureTask<Boolean> check = new FutureTask<>(() -> {
+            UntrustedCode.requireNoneInData(new Programs(Optional.of(directory), Map.of()), directory, List.of());
+            return true;
+        });
+        Thread thread = new Thread(check);
+        thread.start();
+        while (Files.notExists(directory.resolve("started"))) {
+            Thread.sleep(10);
+        }
+        thread.interrupt();
+
+        assertThatThrownBy(check::get).hasCauseInstanceOf(InterruptedException.class);
+        assertThat(directory.resolve("stopped")).exists();
     }
 }
