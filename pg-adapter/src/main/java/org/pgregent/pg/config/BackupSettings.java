@@ -14,20 +14,27 @@ import org.pgregent.core.model.DynamicConfig;
  *
  * @param id names that file
  * @param drillDays the interval of restore drills, or zero for none
+ * @param trusted false if a thief may have the repository's keys. A backup or WAL can run programs as postgres, so
+ *     nothing is then restored unless an operator confirms it. Archiving and backups go on.
  */
-public record BackupSettings(String id, int keepDays, int drillDays) {
+public record BackupSettings(String id, int keepDays, int drillDays, boolean trusted) {
 
     public static final String KEY = "backup";
+    public static final String TRUSTED = "trusted";
 
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
     public static final String NO_ARCHIVE = "true";
 
     public static Optional<BackupSettings> of(Map<String, Object> postgresql) {
         Map<String, Object> section = new DynamicConfig(postgresql).section(KEY);
-        return Optional.of(String.valueOf(section.get("id")))
-                .filter(id -> id.matches("r[0-9a-f]{1,32}"))
-                .map(id ->
-                        new BackupSettings(id, days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7)));
+        String id = String.valueOf(section.get("id"));
+        if (!id.matches("r[0-9a-f]{1,32}")) {
+            return Optional.empty();
+        }
+        Object declared = section.get(TRUSTED);
+        boolean trusted = declared == null || Conversions.bool(declared).orElse(false);
+        return Optional.of(
+                new BackupSettings(id, days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7), trusted));
     }
 
     private static int days(Map<String, Object> section, String key, int least, int fallback) {
