@@ -16,7 +16,7 @@ TEST_SOURCES = "/src/test/java/"
 # Each suite contains the tests of these tiers.
 SUITES = {"gate": {"gate"}, "ci": {"gate", "ci"}, "all": {"gate", "ci", "all"}, "release": {"release"}}
 TIER_TAGS = {"gate", "ci", "release"}
-OTHER_TAGS = {"heavy", "simulator", "versions", "current"}
+OTHER_TAGS = {"heavy", "simulator", "versions", "current", "current-only"}
 
 # All tests run on the default version. Those tagged "versions" are repeated on the others, in the given tier.
 DEFAULT_POSTGRES = "18"
@@ -159,6 +159,8 @@ class Tree:
                 source = TestClass(self, path)
                 tags = source.tags | source.method_tags
                 variants = [""] + list(OTHER_POSTGRES) * ("versions" in tags) + ["current"] * ("current" in tags)
+                if "current-only" in tags:
+                    variants = ["current"]
                 found += [Test(source, variant) for variant in variants if not source.is_abstract]
         return found
 

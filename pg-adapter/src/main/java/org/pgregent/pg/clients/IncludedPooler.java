@@ -226,6 +226,13 @@ public final class IncludedPooler implements AutoCloseable {
             process.confirm(now.limit(), server.get());
             return;
         }
+        // This must not wait for the primary, because an earlier version of the agent may have left unsafe settings.
+        if (process.isRunning()
+                && !files.isStartupCurrent(
+                        config.get().network().listen(), now.settings().port())) {
+            LOG.info("Restarting PgBouncer, because settings have changed that it reads only when it starts");
+            stop();
+        }
         if (unfitSettings().isPresent()) {
             throw new PostgresException(unfitSettings().get());
         }
@@ -273,6 +280,7 @@ public final class IncludedPooler implements AutoCloseable {
             throws PostgresException, IOException, InterruptedException {
         Path pgbouncer = PoolerProcess.program(program);
         requireFree(config.get().network().listen(), now.settings().port());
+        files.writeStartup(config.get().network().listen(), now.settings().port());
         files.writeDatabases(leader, config.get().database());
         process.confirm(now.limit(), primary);
         process.start(pgbouncer, programs.find("psql"), now.settings().port());
@@ -337,9 +345,6 @@ public final class IncludedPooler implements AutoCloseable {
         needsReload |= files.writePassword(account.password());
         needsReload |=
                 files.writeMain(settings, connections.users().replication().options());
-        if (files.writeAddress(config.get().network().listen(), settings.port())) {
-            stop();
-        }
     }
 
     /** Leaves PgBouncer running. */

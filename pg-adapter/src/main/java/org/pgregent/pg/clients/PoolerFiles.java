@@ -26,8 +26,6 @@ record PoolerFiles(Path directory) {
             auth_file = users.txt
             auth_user = pgregent_pooler
             auth_dbname = pgregent_auth
-            auth_query = SELECT * FROM pgregent_pooler.credentials($1)
-            ignore_startup_parameters = extra_float_digits
             listen_backlog = 1024
             log_stats = 0
             server_connect_timeout = 5
@@ -35,6 +33,19 @@ record PoolerFiles(Path directory) {
             tcp_keepidle = 5
             tcp_keepintvl = 2
             """;
+
+    /**
+     * The settings that PgBouncer reads only when it starts. Many drivers send extra_float_digits. It is tracked rather
+     * than ignored, because ignore_startup_parameters lets one packet freeze PgBouncer (CVE-2026-107349).
+     */
+    private static final String STARTUP = """
+            listen_addr = %s
+            listen_port = %s
+            unix_socket_dir = %s
+            track_extra_parameters = IntervalStyle, extra_float_digits
+            """;
+
+    private static final String STARTUP_FILE = "listen.ini";
 
     /** Without the timeouts, the sessions of a lost machine's pooler would keep their locks for many minutes. */
     private static final String DATABASES = """
@@ -59,12 +70,19 @@ record PoolerFiles(Path directory) {
         return Files.exists(directory.resolve(name));
     }
 
-    /** PgBouncer reads these settings only when it starts. */
-    boolean writeAddress(List<String> addresses, int port) throws IOException {
-        return write(
-                "listen.ini",
-                "listen_addr = %s\nlisten_port = %s\nunix_socket_dir = %s\n"
-                        .formatted(String.join(",", addresses), port, directory));
+    /** Returns whether PgBouncer was last started with the settings that {@link #writeStartup} would write now. */
+    boolean isStartupCurrent(List<String> addresses, int port) throws IOException {
+        return has(STARTUP_FILE)
+                && Files.readString(directory.resolve(STARTUP_FILE)).equals(startup(addresses, port));
+    }
+
+    /** PgBouncer must not be running. */
+    boolean writeStartup(List<String> addresses, int port) throws IOException {
+        return write(STARTUP_FILE, startup(addresses, port));
+    }
+
+    private String startup(List<String> addresses, int port) {
+        return STARTUP.formatted(String.join(",", addresses), port, directory);
     }
 
     /** The aliases have pools of their own, so that neither clients nor a flood of logins can delay the script's probe. */
@@ -108,6 +126,7 @@ record PoolerFiles(Path directory) {
     boolean writeMain(PoolerSettings settings, Map<String, String> replication) throws IOException {
         StringBuilder text = new StringBuilder(
                 MAIN + "server_tls_sslmode = " + replication.getOrDefault("sslmode", "prefer") + "\n");
+        text.append("auth_query = " + AuthQuery.TEXT + "\n");
         Optional.ofNullable(replication.get("sslrootcert"))
                 .filter(ca -> !ca.equals("system"))
                 .ifPresent(ca -> text.append(file("server_tls_ca_file", Path.of(ca))));
