@@ -15,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.port.PostgresException;
@@ -98,7 +99,7 @@ public final class Commands {
             Consumer<String> onLine,
             boolean mayLeaveChildren)
             throws PostgresException, InterruptedException {
-        String name = Path.of(command.get(0)).getFileName().toString();
+        String name = programOf(command);
         if (Thread.interrupted()) {
             throw new InterruptedException("interrupted before " + name + " was started");
         }
@@ -136,6 +137,14 @@ public final class Commands {
                 killSessionAndWait(process);
             }
         }
+    }
+
+    /** Returns the name for messages. setpriv and env only prepare the start of the program after their "--". */
+    private static String programOf(List<String> command) {
+        String first = Path.of(command.get(0)).getFileName().toString();
+        int next = command.indexOf("--") + 1;
+        boolean wraps = Set.of("setpriv", "env").contains(first) && next > 0 && next < command.size();
+        return wraps ? programOf(command.subList(next, command.size())) : first;
     }
 
     private static void writeInput(Process process, String name, String input) throws PostgresException {

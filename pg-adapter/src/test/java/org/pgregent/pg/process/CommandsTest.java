@@ -33,6 +33,14 @@ class CommandsTest {
     }
 
     @Test
+    void aFailureNamesTheProgramAndNotItsWrapper() {
+        List<String> command = List.of("env", "A=b", "setpriv", "--", "setpriv", "--pdeathsig", "KILL", "--", "false");
+        assertThatThrownBy(() -> Commands.run(command, Map.of(), Deadline.in(Duration.ofMinutes(1)))
+                        .orThrow())
+                .hasMessageStartingWith("false failed");
+    }
+
+    @Test
     void reportsOutputAndExitCode() throws Exception {
         Commands.Result result = bash("echo $GREETING; echo trouble >&2; exit 3", Duration.ofMinutes(1));
         assertThat(result.lines()).containsExactly("hello", "trouble");
