@@ -6,6 +6,7 @@ import java.io.InputStream;
 import java.io.RandomAccessFile;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.AccessDeniedException;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -137,18 +138,27 @@ public final class ProcFs {
     }
 
     /**
-     * Returns the group of a process that has this process's user but cannot be inspected. Linux reveals the working
-     * directory only to processes that have the same group too.
+     * Whether the process exists, but {@link #hasWorkingDirectory} cannot tell. Without CAP_SYS_PTRACE, Linux reveals the
+     * directory only to processes that have the same user and group, and all of its capabilities.
      */
-    static Optional<String> groupIfHidden(long pid) {
-        Path process = PROC.resolve(Long.toString(pid));
+    public static boolean hidesWorkingDirectory(long pid) {
         try {
-            PosixFileAttributes owner = Files.readAttributes(process, PosixFileAttributes.class);
-            PosixFileAttributes own = Files.readAttributes(PROC.resolve("self"), PosixFileAttributes.class);
-            boolean hidden = owner.owner().equals(own.owner())
-                    && !owner.group().equals(own.group())
-                    && !Files.exists(process.resolve("cwd"));
-            return hidden ? Optional.of(owner.group().getName()) : Optional.empty();
+            Files.readSymbolicLink(PROC.resolve(pid + "/cwd"));
+            return false;
+        } catch (AccessDeniedException hidden) {
+            return stat(pid).filter(Stat::isAlive).isPresent();
+        } catch (IOException gone) {
+            return false;
+        }
+    }
+
+    /** Returns the group of a process that has this process's user, but hides its working directory. */
+    static Optional<String> groupIfHidden(long pid) {
+        try {
+            PosixFileAttributes other =
+                    Files.readAttributes(PROC.resolve(Long.toString(pid)), PosixFileAttributes.class);
+            boolean hidden = other.owner().equals(Files.getOwner(PROC.resolve("self"))) && hidesWorkingDirectory(pid);
+            return hidden ? Optional.of(other.group().getName()) : Optional.empty();
         } catch (IOException gone) {
             return Optional.empty();
         }

@@ -92,9 +92,10 @@ public final class ServerProcesses {
                 .filter(stat -> stat.isAlive() && names.contains(stat.name()))
                 .flatMap(stat -> ProcFs.groupIfHidden(pid));
         if (group.isPresent()) {
-            throw new PostgresException(
-                    "PostgreSQL (pid %d) runs with the group %s, and an agent with another group cannot supervise it. Start the agent with that group (Group=%2$s in its systemd unit), or stop PostgreSQL first"
-                            .formatted(pid, group.get()));
+            throw new PostgresException("PostgreSQL (pid " + pid + ") runs with the group " + group.get()
+                    + ", and an agent with another group or fewer capabilities cannot supervise it."
+                    + " Start the agent like PostgreSQL (Group=" + group.get()
+                    + " in its systemd unit), or stop PostgreSQL first");
         }
     }
 
