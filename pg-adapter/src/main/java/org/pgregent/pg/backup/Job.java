@@ -46,8 +46,9 @@ public final class Job {
     private void run(String name, Work work) {
         LOG.info("Starting the {}", name);
         try {
-            state = new State(name, "done", work.run(progress -> state = new State(name, "running", progress)));
-            LOG.info("{}", state.text());
+            String result = work.run(progress -> state = new State(name, "running", progress));
+            LOG.info("{}", result);
+            state = new State(name, "done", result);
         } catch (PostgresException | IOException | InterruptedException | RuntimeException e) {
             state = new State(
                     name,
@@ -60,7 +61,8 @@ public final class Job {
     }
 
     synchronized boolean isRunning() {
-        return thread.filter(Thread::isAlive).isPresent();
+        // A caller that has seen the result may come back before the thread has exited.
+        return state.phase().equals("running") && thread.filter(Thread::isAlive).isPresent();
     }
 
     public synchronized void cancel() {
