@@ -12,6 +12,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
+import org.pgregent.pg.backup.BackupJson;
 
 /** Sends the requests of {@code backup}, {@code restore} and {@code upgrade} to one member. */
 record BackupAgent(CtlCommand command, Member member) {
@@ -56,6 +57,15 @@ record BackupAgent(CtlCommand command, Member member) {
         } catch (IOException e) {
             throw new CtlException(member.name() + " does not answer (" + FailureMessages.of(e)
                     + "): repeat this command when it does");
+        }
+    }
+
+    <T extends Record> T ask(String action, Class<T> answer) throws CtlException {
+        try {
+            return BackupJson.read(ask(action, Map.of()), answer);
+        } catch (IOException e) {
+            throw new CtlException(
+                    member.name() + " answers in an unknown format: install the same version of pgregent everywhere");
         }
     }
 

@@ -3,11 +3,11 @@ package org.pgregent.ctl;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
+import java.util.TreeMap;
+import java.util.UUID;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
@@ -18,6 +18,7 @@ import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RepositoryOptions;
 import org.pgregent.ctl.rollout.RestartedServers;
 import org.pgregent.ctl.rollout.Rollout;
+import org.pgregent.pg.backup.BackupList;
 import org.pgregent.pg.config.BackupSettings;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -81,6 +82,12 @@ final class BackupCommand extends CtlCommand {
             description = "With verify: the node that restores the copy.")
     private Optional<String> member = Optional.empty();
 
+    @Option(
+            names = "--take-over",
+            description = "With enable: use the repository of another cluster that is gone for good,"
+                    + " such as the one from which this cluster was rebuilt. It asks for the cluster's name.")
+    private boolean takeOver;
+
     @Option(names = "--force", description = "Do not ask for confirmation.")
     private boolean force;
 
@@ -94,7 +101,9 @@ final class BackupCommand extends CtlCommand {
         switch (action) {
             case enable -> enable(cluster(name), state);
             case now -> BackupAgent.leader(this, state).run("backup", Map.of("full", full));
-            case list -> list(new BackupAgent(this, members.get(0)).ask("list", Map.of()));
+            case list ->
+                BackupListing.lines(new BackupAgent(this, members.get(0)).ask("list", BackupList.class))
+                        .forEach(terminal()::println);
             case verify ->
                 BackupAgent.named(
                                 this,
@@ -122,15 +131,21 @@ final class BackupCommand extends CtlCommand {
         int days = keep.map(text -> Integer.valueOf(text.replace("d", "")))
                 .or(() -> former.map(BackupSettings::keepDays))
                 .orElse(14);
-        Map<String, Object> section = Map.of("id", id, "repo", location, "keep_days", days);
+        Map<String, Object> present = cluster.config()
+                .map(config -> new DynamicConfig(new DynamicConfig(config.document()).section("postgresql"))
+                        .section(BackupSettings.KEY))
+                .orElse(Map.of());
+        boolean same = location.equals(present.get("repo"));
+        Map<String, Object> section = new TreeMap<>(Map.of("id", id, "repo", location, "keep_days", days));
+        Optional<String> owner = BackupSettings.ownerIn(present);
+        // A cluster that began its backups before repositories had owners keeps its repository without one.
+        if (owner.isPresent() || !same || takeOver) {
+            section.put(BackupSettings.OWNER, owner.orElseGet(() -> UUID.randomUUID()
+                    .toString()));
+        }
         Map<String, Object> request = Map.of(
                 BackupSettings.KEY, section, "options", repository.lines(location, true, terminal(), environment()));
-        boolean same = cluster.config()
-                .map(config -> new DynamicConfig(new DynamicConfig(config.document()).section("postgresql"))
-                        .section(BackupSettings.KEY)
-                        .get("repo"))
-                .filter(location::equals)
-                .isPresent();
+
         if (former.isPresent() && !same) {
             confirm("The nodes will forget the present repository, with its keys and passphrase.");
         }
@@ -143,9 +158,7 @@ final class BackupCommand extends CtlCommand {
                     !same || days < former.orElseThrow().keepDays());
         } catch (CtlException e) {
             forget(state, id);
-            throw new CtlException(
-                    e.getMessage()
-                            + "\nThe cluster is unchanged. Every node needs pgBackRest, and must reach the same repository as the user postgres");
+            throw new CtlException(e.getMessage() + "\nThe cluster is unchanged");
         }
         // The agents replace this archive_command. On a node that runs Patroni, it must not discard WAL.
         patch(
@@ -174,9 +187,14 @@ final class BackupCommand extends CtlCommand {
     private List<Member> prepare(ClusterState state, Map<String, Object> request, boolean enabled, boolean mayExpire)
             throws CtlException {
         List<Member> toRestart = new ArrayList<>();
+        boolean hasOtherOwner = false;
         for (Member each : state.leaderFirst()) {
-            Map<String, Object> found = new BackupAgent(this, each).ask("prepare", request);
+            Map<String, Object> found = tryRepository(each, request);
             terminal().println(each.name() + " reaches the repository.");
+            if (each.leads() && Boolean.TRUE.equals(found.get("has_other_owner"))) {
+                confirmTakeOver(state);
+                hasOtherOwner = true;
+            }
             if (each.leads() && !enabled && Boolean.TRUE.equals(found.get("has_archive"))) {
                 confirm("The cluster already archives WAL. That archive will get no more of it.");
             }
@@ -191,7 +209,31 @@ final class BackupCommand extends CtlCommand {
             confirm("archive_mode needs a rolling restart of " + MemberSelection.names(toRestart)
                     + ", with a switchover.");
         }
+        if (hasOtherOwner) {
+            BackupAgent.leader(this, state).ask("take-over", request);
+        }
         return toRestart;
+    }
+
+    private Map<String, Object> tryRepository(Member node, Map<String, Object> request) throws CtlException {
+        try {
+            return new BackupAgent(this, node).ask("prepare", request);
+        } catch (CtlException e) {
+            throw new CtlException(e.getMessage()
+                    + "\nEvery node needs pgBackRest, and must reach the same repository as the user postgres.");
+        }
+    }
+
+    private void confirmTakeOver(ClusterState state) throws CtlException {
+        if (!takeOver) {
+            throw new CtlException(location + " has the backups of another cluster: use a new path."
+                    + " If that cluster is gone for good and this one replaces it, add --take-over.");
+        }
+        terminal()
+                .println(location
+                        + " BELONGS TO ANOTHER CLUSTER, which will take no more backups. Its backups will expire,"
+                        + " and 'regent init --from-backup' will restore this cluster instead.");
+        new GenerationDialog(this, state).confirmName();
     }
 
     private void disable(Cluster cluster, ClusterState state) throws CtlException {
@@ -202,7 +244,7 @@ final class BackupCommand extends CtlCommand {
                     cluster,
                     Json.ordered(
                             BackupSettings.KEY,
-                            null,
+                            Json.ordered("id", null, "repo", null, "keep_days", null),
                             "parameters",
                             Map.of("archive_command", BackupSettings.NO_ARCHIVE)));
             awaitRepository(state, "", former);
@@ -249,41 +291,5 @@ final class BackupCommand extends CtlCommand {
                         .document())) {
             throw new CtlException("the configuration was changed meanwhile: repeat this command");
         }
-    }
-
-    private void list(Map<String, Object> answer) {
-        List<Map<String, Object>> backups = (answer.get("backups") instanceof List<?> all ? all : List.of())
-                .stream()
-                        .flatMap(each -> each instanceof Map<?, ?> backup
-                                ? Stream.of(ClusterState.withStringKeys(backup))
-                                : Stream.empty())
-                        .toList();
-        if (backups.isEmpty()) {
-            terminal().println("There is no backup yet. Run 'regentctl backup now'.");
-            return;
-        }
-        // These times have one format, so they compare as text.
-        String from = String.valueOf(backups.get(0).get("time"));
-        String to = Optional.ofNullable(answer.get("archived"))
-                .map(time -> Collections.max(List.of(from, time.toString())))
-                .orElse("the end of the archive");
-        terminal()
-                .println("Restorable from " + from + " to " + to
-                        + Optional.ofNullable(answer.get("gap"))
-                                .filter(time -> time.toString().compareTo(from) > 0)
-                                .map(time -> ", except from a gap in the WAL, noticed at " + time
-                                        + ", until the next backup.")
-                                .orElse("."));
-        Optional.ofNullable(answer.get("former")).ifPresent(time -> terminal()
-                .println("A copy of the database before its last major upgrade can be restored from " + time + " on."));
-        terminal().println("Last successful drill: " + answer.getOrDefault("drill", "none") + ".");
-        backups.forEach(backup -> terminal()
-                .println("  %s  %-12s %8s MB  %s"
-                        .formatted(
-                                backup.get("time"),
-                                Boolean.TRUE.equals(backup.get("full")) ? "full" : "differential",
-                                backup.get("megabytes"),
-                                backup.get("label"))));
-        terminal().println("To use pgBackRest directly, as postgres: " + answer.get("program"));
     }
 }

@@ -1,15 +1,16 @@
 package org.pgregent.ctl;
 
-import java.time.Instant;
-import java.time.OffsetDateTime;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.console.ScheduleParser;
+import org.pgregent.ctl.console.RestoreOptions;
+import org.pgregent.pg.backup.BackupList;
+import org.pgregent.pg.backup.RestoredContent;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -31,12 +32,8 @@ final class RestoreCommand extends CtlCommand {
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
 
-    @Option(
-            names = "--to",
-            paramLabel = "TIME",
-            description =
-                    "A time just before the mistake; local time unless a zone is given. 'latest' is the end of the archive.")
-    private Optional<String> to = Optional.empty();
+    @Mixin
+    private RestoreOptions target = new RestoreOptions();
 
     @Option(names = "--discard", description = "Cancel a running restore or drill, and remove the copy.")
     private boolean discard;
@@ -65,12 +62,15 @@ final class RestoreCommand extends CtlCommand {
 
     @Override
     int run() throws CtlException {
-        if (Stream.of((to.isPresent() || replace) && !cancel, cancel, discard, discardFormer)
+        if (Stream.of((target.hasTime() || replace) && !cancel, cancel, discard, discardFormer)
                         .filter(given -> given)
                         .count()
                 != 1) {
             throw new CtlException(
                     "specify one of --to TIME, --discard, --replace-cluster, --cancel and --discard-former");
+        }
+        if (target.isGiven() && !target.hasTime()) {
+            throw new CtlException("--set, --timeline and --accept-gap need --to TIME or --to latest");
         }
         ClusterState state = lastKnownState(name);
         GenerationDialog dialog = new GenerationDialog(this, state);
@@ -96,26 +96,15 @@ final class RestoreCommand extends CtlCommand {
         return chosen.isPresent() ? BackupAgent.named(this, state, chosen.get()) : BackupAgent.leader(this, state);
     }
 
-    private String time() throws CtlException {
-        return to.get().equals("latest")
-                ? "latest"
-                : ScheduleParser.parse(to.get(), terminal())
-                        .map(given -> given.local().toInstant(given.zone().orElseThrow()))
-                        .orElseGet(Instant::now)
-                        .toString();
-    }
-
     private void restore(BackupAgent agent) throws CtlException {
-        agent.run("restore", Map.of("to", time()));
+        agent.run("restore", target.request(terminal()).fields());
     }
 
     /** An operator who has interrupted the command to correct the time must not get the first one. */
     private void requireSameTime(BackupAgent agent) throws CtlException {
-        String copy = String.valueOf(agent.ask("jobs", Map.of()).get("copy"));
-        String running = copy.matches("\\d.*")
-                ? OffsetDateTime.parse(copy.replace(' ', 'T')).toInstant().toString()
-                : "latest";
-        if (copy.isEmpty() || !running.equals(time())) {
+        if (!agent.ask("copy", RestoredContent.class)
+                .options()
+                .equals(target.request(terminal()).options())) {
             throw new CtlException(
                     "the cluster is already being replaced with another copy: abort that with --cancel, or follow it without --to");
         }
@@ -123,41 +112,40 @@ final class RestoreCommand extends CtlCommand {
 
     private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
         GenerationKey key = GenerationDialog.key(dialog.askAny("status"));
-        if (!key.isUnderWay() || key.kind() != GenerationKey.Kind.RESTORE || to.isPresent() && !key.isUndecided()) {
+        if (!key.isUnderWay() || key.kind() != GenerationKey.Kind.RESTORE || target.hasTime() && !key.isUndecided()) {
             dialog.requireAbleMembers();
-            if (to.isPresent()) {
+            if (target.hasTime()) {
                 restore(agent);
             }
-            Object time = agent.ask("jobs", Map.of()).getOrDefault("copy", "");
-            if (time.equals("")) {
-                throw new CtlException(agent.member().name()
-                        + " has no restored copy: add --to TIME, or name the node that has one with --member");
+            RestoredContent content = agent.ask("copy", RestoredContent.class);
+            if (!target.hasTime()) {
+                terminal().println(content.describe("The copy"));
             }
             terminal()
-                    .println("ALL COMMITS AFTER " + time + " WILL DISAPPEAR from the cluster "
+                    .println("ALL COMMITS AFTER " + content.asOf() + " WILL DISAPPEAR from the cluster "
                             + dialog.state().scope() + ", and so will later changes of users and passwords.");
             terminal()
                     .println(
                             "Replication slots begin anew, and a standby cluster must be cloned again. The configuration stays, and the former data is kept on each node.");
             dialog.warnOfPlainTransfer();
             dialog.confirmName();
-            key = GenerationDialog.key(dialog.ask(
-                    agent.member(),
-                    "restore",
-                    Map.of(
-                            "drain",
-                            !noDrain,
-                            "highest_timeline",
-                            agent.ask("timeline", Map.of()).getOrDefault("highest", 0))));
-        } else if (to.isPresent()) {
+            Object highest = agent.ask("timeline", Map.of()).getOrDefault("highest", 0);
+            if (!agent.ask("copy", RestoredContent.class).equals(content)) {
+                throw new CtlException("somebody has restored another copy meanwhile. Nothing was changed");
+            }
+            key = GenerationDialog.key(
+                    dialog.ask(agent.member(), "restore", Map.of("drain", !noDrain, "highest_timeline", highest)));
+        } else if (target.hasTime()) {
             requireSameTime(agent);
         }
-        dialog.follow(key);
+        GenerationKey done = dialog.follow(key);
         terminal()
                 .println(
                         "The cluster runs on the restored data. When you no longer need the former data, run 'regentctl restore --discard-former'.");
         terminal().println("New commits can be restored only from the next backup on.");
-        BackupAgent.leader(this, lastKnownState(name)).run("backup", Map.of());
+        BackupAgent leader = BackupAgent.leader(this, lastKnownState(name));
+        terminal().println(BackupListing.wayBack(leader.ask("list", BackupList.class), done.shutdownCheckpoint()));
+        leader.run("backup", Map.of());
     }
 
     private void explain(ClusterState state, BackupAgent agent) throws CtlException {

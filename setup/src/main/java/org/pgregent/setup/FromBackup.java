@@ -2,7 +2,6 @@ package org.pgregent.setup;
 
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
@@ -17,13 +16,16 @@ import java.util.stream.Stream;
 import org.pgregent.config.schema.Secrets;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.RepositoryOptions;
-import org.pgregent.ctl.console.ScheduleParser;
+import org.pgregent.ctl.console.RestoreOptions;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.pg.backup.BackupCatalog;
 import org.pgregent.pg.backup.RebuiltDatabase;
+import org.pgregent.pg.backup.RestoreRequest;
+import org.pgregent.pg.backup.RestoredContent;
 import org.pgregent.pg.clients.PoolerSettings;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.PgConfig;
@@ -46,26 +48,12 @@ final class FromBackup {
                 names = "--from-backup",
                 paramLabel = "REPO",
                 description =
-                        "Restore the database and its settings from the repository of 'regentctl backup enable'. The new cluster does not write to it.")
+                        "Restore the database and its settings from the repository of 'regentctl backup enable', up to the"
+                                + " end of its archive or --to TIME. The new cluster does not write to it.")
         Optional<String> location = Optional.empty();
 
-        @Option(
-                names = "--to",
-                paramLabel = "TIME",
-                description = "With --from-backup: the time to restore. Default: the end of the archive.")
-        Optional<String> to = Optional.empty();
-
-        @Option(
-                names = "--accept-gap",
-                description = "With --from-backup: go on even if the recovery ends before the archive does.")
-        boolean acceptGap;
-
-        @Option(
-                names = "--set",
-                paramLabel = "LABEL",
-                description =
-                        "With --from-backup: the backup to begin with, if the latest is damaged or on an abandoned timeline.")
-        Optional<String> label = Optional.empty();
+        @Mixin
+        RestoreOptions target = new RestoreOptions();
 
         @Mixin
         RepositoryOptions repository = new RepositoryOptions();
@@ -75,7 +63,9 @@ final class FromBackup {
     private final RebuiltDatabase database;
     private final BackupCatalog catalog;
     private final boolean ofFormerVersion;
-    private final Optional<Instant> time;
+    private final RebuiltDatabase.Source source;
+    private final List<String> summary = new ArrayList<>();
+    private final List<String> dropped = new ArrayList<>();
     private final Map<String, Object> saved = new TreeMap<>();
     private final Map<String, Object> postgresql = new TreeMap<>();
     private final Map<String, Object> parameters = new TreeMap<>();
@@ -85,9 +75,7 @@ final class FromBackup {
             throws IOException, CtlException, PostgresException, InterruptedException {
         Terminal terminal = Terminal.ofProcess();
         this.options = options;
-        this.time = ScheduleParser.parse(
-                        options.to.filter(given -> !given.equals("latest")).orElse(""), terminal)
-                .map(given -> given.local().toInstant(given.zone().orElseThrow()));
+        RestoreRequest request = options.target.request(terminal);
         this.database = new RebuiltDatabase(
                 Stream.concat(Stream.of("env", "-C", "/"), SetupCommand.postgres().prefix(List.of()).stream())
                         .toList(),
@@ -106,15 +94,9 @@ final class FromBackup {
                                         + all.stream()
                                                 .map(BackupCatalog::stanza)
                                                 .toList() + ": choose one with --cluster"));
-        this.catalog = current.having(
-                backup -> options.label.map(backup.label()::equals).orElse(true)
-                        && time.map(backup::reaches).orElse(true));
+        this.source = database.choose(current, request);
+        this.catalog = source.database();
         this.ofFormerVersion = !catalog.equals(current);
-        if (ofFormerVersion && time.isEmpty() && !options.acceptGap) {
-            throw new SetupException(
-                    "the backup is of version %s, from before the change to version %s, so all later commits would be missing: to go on without them, add --accept-gap"
-                            .formatted(catalog.version(), current.version()));
-        }
     }
 
     private synchronized void remove() {
@@ -139,16 +121,13 @@ final class FromBackup {
         Set<String> shown = new HashSet<>();
         System.out.println(Terminal.harmless("The repository has the backups "
                 + catalog.backups().stream().map(BackupCatalog.Backup::label).toList() + "."));
-        database.restore(
-                catalog.keeping(
-                        backup -> options.label.map(backup.label()::equals).orElse(true)),
-                time,
-                time.isEmpty() && !options.acceptGap,
-                line -> {
-                    if (shown.add(line.replaceFirst("\\d %$", ""))) {
-                        System.out.println(Terminal.harmless(line));
-                    }
-                });
+        RestoredContent content = database.restore(source, bin, line -> {
+            if (shown.add(line.replaceFirst("\\d %$", ""))) {
+                System.out.println(Terminal.harmless(line));
+            }
+        });
+        summary.add(content.describe("The database"));
+        System.out.println(Terminal.harmless(summary.get(0)));
         readSettings();
         List<String> rules = safe(rules("hba"));
         // Applications may use the roles of a cluster that 'regent init' has not created, so their passwords stay.
@@ -165,14 +144,13 @@ final class FromBackup {
         List<String> statements = new ArrayList<>(Users.afterRestore(
                 new PgConfig.Authentication(superuser, credentials(settings.replication()), superuser)));
         statements.add("SELECT '" + SUBSCRIBES + "' FROM pg_subscription WHERE subenabled LIMIT 1");
-        System.out.println("Replaying WAL up to " + time.map(Instant::toString).orElse("the end of the archive"));
+
         statements.add(
                 "SELECT string_agg(rolname, ', ') AS privileged FROM pg_authid WHERE (rolsuper OR rolreplication) AND rolpassword IS NOT NULL AND rolname NOT IN ('%s', '%s')"
                         .formatted(
                                 settings.superuser().name(),
                                 settings.replication().name()));
-        String output =
-                String.join("\n", database.recover(catalog, time.isEmpty() && !options.acceptGap, bin, statements));
+        String output = String.join("\n", database.beginGeneration(source, bin, statements));
         Pattern.compile("privileged = \"(.*)\"")
                 .matcher(output)
                 .results()
@@ -188,14 +166,17 @@ final class FromBackup {
     }
 
     private void readSettings() throws PostgresException, InterruptedException {
-        saved.putAll(Json.object(database.read("patroni.dynamic.json")).orElse(Map.of()));
+        saved.putAll(source.configuration().flatMap(Json::object).orElse(configurationInBackup()));
         // The file of initdb has the time zone and the locale.
         parameters.putAll(assignments(database.read("postgresql.base.conf")));
         parameters.keySet().removeIf(name -> !name.matches("(log_)?timezone|datestyle|default_text_search_config"));
         parameters.putAll(new DynamicConfig(new DynamicConfig(saved).section("postgresql")).section("parameters"));
-        parameters.keySet().removeIf(name -> NOT_KEPT.matcher(name.toLowerCase(Locale.ROOT))
-                .matches());
-        saved.keySet().retainAll(Set.of("maximum_lag_on_failover", "ignore_slots", PoolerSettings.KEY));
+        for (String name : List.copyOf(parameters.keySet())) {
+            if (NOT_KEPT.matcher(name.toLowerCase(Locale.ROOT)).matches()) {
+                parameters.remove(name);
+                dropped.add(name);
+            }
+        }
         List<String> altered = assignments(database.read("postgresql.auto.conf")).keySet().stream()
                 .filter(name -> !name.matches("archive_mode|restore_command|recovery_.*"))
                 .toList();
@@ -203,6 +184,35 @@ final class FromBackup {
             System.out.println(Terminal.harmless("What ALTER SYSTEM had set is not restored: "
                     + String.join(", ", altered) + ". Set it with 'regentctl edit-config'."));
         }
+    }
+
+    private Map<String, Object> configurationInBackup() throws PostgresException, InterruptedException {
+        return Json.object(database.read("patroni.dynamic.json")).orElse(Map.of());
+    }
+
+    /** Reduces the lost cluster's configuration to what the new one keeps, once its nodes are known. */
+    void inheritSettings(boolean hasStandbys) {
+        InheritedSettings inherited = InheritedSettings.of(new DynamicConfig(saved), hasStandbys);
+        saved.keySet().retainAll(Set.of(PoolerSettings.KEY));
+        saved.putAll(inherited.kept());
+        postgresql.putAll(new DynamicConfig(saved).section("postgresql"));
+        dropped.addAll(inherited.dropped());
+        if (!dropped.isEmpty()) {
+            summary.add("These settings are not taken over: " + String.join(", ", dropped)
+                    + ". 'regentctl edit-config' sets them.");
+        }
+        if (inherited.hasSlots()) {
+            summary.add(
+                    "The permanent replication slots are new, so their consumers lack the changes that they had not received."
+                            + " A slot without a consumer retains WAL.");
+        }
+    }
+
+    /** A cluster that has not chosen a mode gets that of a new one. */
+    SyncSettings.Mode syncMode() {
+        return saved.containsKey("synchronous_mode")
+                ? SyncSettings.Mode.of(new DynamicConfig(saved))
+                : SyncSettings.Mode.QUORUM;
     }
 
     private static Map<String, String> assignments(String file) {
@@ -216,6 +226,13 @@ final class FromBackup {
 
     /** The agent keeps a copy of the file in the data directory if its own is elsewhere. */
     private List<String> rules(String kind) throws PostgresException, InterruptedException {
+        Object atBackup =
+                new DynamicConfig(configurationInBackup()).section("postgresql").get("pg_" + kind);
+        // Rules that were tightened after the backup must not be lost.
+        if (new DynamicConfig(saved).section("postgresql").get("pg_" + kind) instanceof List<?> later
+                && !later.equals(atBackup)) {
+            return later.stream().map(rule -> String.valueOf(rule).strip()).toList();
+        }
         String name = "pg_" + kind + ".conf";
         Map<String, String> used = assignments(database.read("postgresql.conf.backup"));
         Path file = Path.of(used.getOrDefault(kind + "_file", name));
@@ -260,10 +277,11 @@ final class FromBackup {
     }
 
     String advice() {
-        return "BACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
+        return Terminal.harmless(String.join("\n", summary))
+                + "\nBACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
                 + (ofFormerVersion
                         ? "...' with a new path, because the repository has gone on to another version."
-                        : options.location.orElseThrow() + "' with its options.");
+                        : options.location.orElseThrow() + " --take-over' with its options.");
     }
 
     /** Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one here. */

@@ -13,7 +13,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.ServerList;
@@ -133,9 +135,10 @@ public final class InitCommand extends SetupCommand {
             throw new SetupException(
                     "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
         }
-        if (backup.location.isPresent() ? adopt || out.isPresent() || version.isPresent() : backup.to.isPresent()) {
+        if (backup.location.isPresent() ? adopt || out.isPresent() || version.isPresent() : backup.target.isGiven()) {
             throw new SetupException(
-                    "--from-backup excludes --adopt, --out and --postgres-version, and --to needs it: see 'regent init --help'");
+                    "--from-backup excludes --adopt, --out and --postgres-version, and --to, --set, --timeline"
+                            + " and --accept-gap need it: see 'regent init --help'");
         }
         memoryBytes();
         if (out.isPresent()) {
@@ -206,6 +209,9 @@ public final class InitCommand extends SetupCommand {
                     // An unlogged table may have been filled while the other machines were awaited.
                     adopted.get().requireHarmlessRecovery();
                 }
+                boolean hasStandbys =
+                        nodes.stream().filter(node -> !node.witness()).count() > 1;
+                restored.ifPresent(lost -> lost.inheritSettings(hasStandbys));
                 ServerList servers = Node.serversOf(nodes);
                 machine.install(files(own, ca, settings, servers, layout));
                 machine.install(Map.of(
@@ -229,7 +235,7 @@ public final class InitCommand extends SetupCommand {
                 invitation.awaitCluster(config(), servers, state -> nodes.stream()
                         .filter(node -> !node.witness())
                         .allMatch(node -> state.member(node.name())
-                                .filter(InitCommand::isReady)
+                                .filter(member -> isReady(member, state))
                                 .isPresent()));
             } catch (IOException | CtlException | PostgresException e) {
                 invitation.fail(e);
@@ -284,10 +290,18 @@ public final class InitCommand extends SetupCommand {
     }
 
     /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
-    private static boolean isReady(Member member) {
-        return member.leads()
-                ? member.text("state").equals(Optional.of("running"))
-                : member.role().equals("quorum_standby");
+    private boolean isReady(Member member, ClusterState state) {
+        if (member.leads()) {
+            return member.text("state").equals(Optional.of("running"));
+        }
+        SyncSettings.Mode mode = restored.map(FromBackup::syncMode).orElse(SyncSettings.Mode.QUORUM);
+        boolean streams = member.text("state").equals(Optional.of("streaming"));
+        return switch (mode) {
+            case QUORUM -> member.role().equals(mode.standbyRole());
+            case ON ->
+                streams && state.members().stream().anyMatch(each -> each.role().equals(mode.standbyRole()));
+            case OFF -> streams;
+        };
     }
 
     private int postgresVersion() throws SetupException {

@@ -3,10 +3,40 @@ package org.pgregent.setup;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.pgregent.core.model.DynamicConfig;
 
 class FromBackupTest {
+    private static final DynamicConfig LOST = new DynamicConfig(Map.of(
+            "synchronous_mode_strict",
+            true,
+            "synchronous_node_count",
+            2,
+            "slots",
+            Map.of("feed", Map.of()),
+            "pause",
+            true,
+            "postgresql",
+            Map.of("use_slots", true, "callbacks", Map.of(), "backup", Map.of("owner", "lost"))));
+
+    @Test
+    void aRebuiltClusterKeepsItsDurabilityAndNamesWhatItDrops() {
+        InheritedSettings inherited = InheritedSettings.of(LOST, true);
+        assertThat(inherited.kept())
+                .containsOnlyKeys("synchronous_mode_strict", "synchronous_node_count", "slots", "postgresql")
+                .containsEntry("postgresql", Map.of("use_slots", true));
+        assertThat(inherited.dropped()).containsExactlyInAnyOrder("pause", "postgresql.callbacks");
+    }
+
+    @Test
+    void aSingleNodeDoesNotWaitForAStandby() {
+        InheritedSettings inherited = InheritedSettings.of(LOST, false);
+        assertThat(inherited.kept()).doesNotContainKey("synchronous_mode_strict");
+        assertThat(inherited.dropped()).anyMatch(key -> key.startsWith("synchronous_mode_strict"));
+    }
+
     @Test
     void rulesWithSecretsOrWithoutPasswordsAreNotRestored() {
         List<String> kept =

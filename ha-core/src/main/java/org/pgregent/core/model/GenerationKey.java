@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -201,6 +202,15 @@ public record GenerationKey(SortedMap<String, String> fields) {
     public Lsn checkpoint() {
         String lsn = text(Field.CHECKPOINT).split(" ", 2)[0];
         return lsn.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}") ? Lsn.parse(lsn) : Lsn.ZERO;
+    }
+
+    /** Returns the last record of the replaced primary, if that was shut down cleanly. */
+    public Optional<WalEnd> shutdownCheckpoint() {
+        return Pattern.compile(" on timeline ([1-9]\\d{0,8}) ")
+                .matcher(text(Field.CHECKPOINT))
+                .results()
+                .findFirst()
+                .map(found -> new WalEnd(new Timeline(Long.parseLong(found.group(1))), checkpoint()));
     }
 
     /** Whether the servers of a committed generation are starting, for which clients still wait. */

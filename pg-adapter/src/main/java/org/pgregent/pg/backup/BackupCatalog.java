@@ -14,13 +14,13 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 
 /**
  * What {@code pgbackrest info} says about the current database of one cluster.
  *
+ * @param archiveId the directory of its WAL
  * @param backups oldest first
  * @param lastSegment the name of the last WAL file in the archive, or an empty string
  * @param former the database before the last major upgrade
@@ -29,15 +29,35 @@ public record BackupCatalog(
         String stanza,
         String system,
         int version,
+        String archiveId,
         List<Backup> backups,
         String lastSegment,
         Optional<BackupCatalog> former) {
     static final List<String> ARGUMENTS =
             List.of("--io-timeout=5", "--output=json", "--log-level-console=error", "info");
 
-    /** @param bytes the size of the database */
+    /**
+     * @param lastSegment the name of the WAL file in which it ends
+     * @param bytes the size of the database
+     * @param owner see {@link Annotation#OWNER}
+     * @param configuration see {@link Annotation#CONFIGURATION}
+     */
     public record Backup(
-            String label, boolean full, Instant start, Instant stop, Timeline timeline, Lsn end, long bytes) {
+            String label,
+            boolean full,
+            Instant start,
+            Instant stop,
+            String lastSegment,
+            Lsn end,
+            long bytes,
+            boolean hasChecksumErrors,
+            Optional<String> owner,
+            Optional<String> configuration) {
+
+        public Timeline timeline() {
+            return WalSegments.timelineOf(lastSegment);
+        }
+
         /** The repository has the times in whole seconds. */
         Instant restorableFrom() {
             return stop.plusSeconds(1);
@@ -93,37 +113,52 @@ public record BackupCatalog(
                         backup.path("type").asText().equals("full"),
                         Instant.ofEpochSecond(backup.at("/timestamp/start").asLong()),
                         Instant.ofEpochSecond(backup.at("/timestamp/stop").asLong()),
-                        new Timeline(Long.parseLong(backup.at("/archive/stop").asText("00000001"), 0, 8, 16)),
+                        backup.at("/archive/stop").asText("00000001"),
                         Lsn.parse(backup.at("/lsn/stop").asText("0/0")),
-                        backup.at("/info/size").asLong()));
+                        backup.at("/info/size").asLong(),
+                        backup.path("error").asBoolean(),
+                        Annotation.OWNER.of(backup),
+                        Annotation.CONFIGURATION.of(backup)));
             }
         }
         return new BackupCatalog(
                 stanza.path("name").asText(),
                 database.path("system-id").asText(),
                 database.path("version").asInt(),
+                database.path("version").asInt() + "-" + database.path("id").asInt(),
                 backups,
                 lastSegment,
                 index > 0 ? Optional.of(of(stanza, index - 1)) : Optional.empty());
     }
 
-    /** Leaves out the backups whose timeline a failover has left before they ended. Those of earlier generations stay, for their times. */
-    BackupCatalog restorableIn(ClusterView cluster) {
-        // A later timeline belongs to a copy of this cluster.
-        Optional<Timeline> highest = Stream.concat(
-                        cluster.highestReservedTimeline().stream(),
-                        cluster.leaderMember().flatMap(MemberView::timeline).stream())
+    static Optional<Timeline> highestTimelineOf(ClusterView cluster) {
+        Stream<Timeline> ofMembers = cluster.members().stream().flatMap(member -> member.timeline().stream());
+        return Stream.concat(cluster.highestReservedTimeline().stream(), ofMembers)
                 .max(Comparator.naturalOrder());
-        return keeping(backup ->
-                        highest.filter(own -> own.isBefore(backup.timeline())).isEmpty())
-                .keeping(backup -> precedes(backup, cluster)
-                        || cluster.historyOf(backup.timeline()).stream()
-                                .noneMatch(line -> line.switchPoint().isBefore(backup.end())));
+    }
+
+    /** A timeline that the cluster has never had belongs to a copy of it. */
+    static boolean isForeign(Backup backup, ClusterView cluster) {
+        return highestTimelineOf(cluster)
+                .filter(own -> own.isBefore(backup.timeline()))
+                .isPresent();
+    }
+
+    /** Whether this is the database that the cluster has now. */
+    boolean isOf(ClusterView cluster) {
+        return cluster.systemId().map(own -> own.value().equals(system)).orElse(true);
     }
 
     /** Keeps the backups from which a recovery reaches the present. */
     BackupCatalog currentIn(ClusterView cluster) {
-        return restorableIn(cluster).keeping(backup -> !precedes(backup, cluster));
+        return keeping(
+                backup -> !isForeign(backup, cluster) && !precedes(backup, cluster) && !isAbandoned(backup, cluster));
+    }
+
+    /** Whether a failover has left the backup's timeline before the backup ended. */
+    private static boolean isAbandoned(Backup backup, ClusterView cluster) {
+        return cluster.historyOf(backup.timeline()).stream()
+                .anyMatch(line -> line.switchPoint().isBefore(backup.end()));
     }
 
     private boolean precedes(Backup backup, ClusterView cluster) {
@@ -135,15 +170,60 @@ public record BackupCatalog(
 
     public BackupCatalog keeping(Predicate<Backup> wanted) {
         return new BackupCatalog(
-                stanza, system, version, backups.stream().filter(wanted).toList(), lastSegment, former);
+                stanza,
+                system,
+                version,
+                archiveId,
+                backups.stream().filter(wanted).toList(),
+                lastSegment,
+                former);
     }
 
-    /** Returns the last database that has such a backup, or else this one. */
-    public BackupCatalog having(Predicate<Backup> wanted) {
+    /** Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the latest. */
+    BackupCatalog databaseFor(RestoreRequest request) throws PostgresException {
+        boolean namesBackup = request.time().isPresent() || request.set().isPresent();
+        BackupCatalog found = namesBackup
+                ? databases()
+                        .filter(each -> each.backups.stream().anyMatch(request::admits))
+                        .findFirst()
+                        .orElse(this)
+                : lastWithBackups();
+        boolean isSuperseded = !found.equals(this) && !found.backups.isEmpty();
+        if (isSuperseded && request.time().isEmpty() && !request.acceptGap()) {
+            throw new PostgresException(
+                    "the backup is of version %s, from before the last change of the major version: %s"
+                            .formatted(found.version, RestorePlan.ACCEPT_GAP));
+        }
+        return found;
+    }
+
+    /** After {@code upgrade --back}, a database appears a second time, and the one in between was discarded. */
+    private BackupCatalog lastWithBackups() {
+        if (!backups.isEmpty() || former.isEmpty()) {
+            return this;
+        }
+        Optional<BackupCatalog> same = former.get()
+                .databases()
+                .filter(each -> each.system.equals(system))
+                .findFirst();
+        return same.orElse(former.get()).lastWithBackups();
+    }
+
+    /** Returns the latest backup of any of the databases that has this property. */
+    Optional<Backup> latestOfAll(Predicate<Backup> wanted) {
         return databases()
-                .filter(each -> each.backups.stream().anyMatch(wanted))
-                .findFirst()
-                .orElse(this);
+                .flatMap(each -> each.keeping(wanted).latest().stream())
+                .findFirst();
+    }
+
+    /** Returns the cluster that may write to the repository. Backups from before there were owners name none. */
+    Optional<String> owner() {
+        return latestOfAll(backup -> backup.owner().isPresent()).flatMap(Backup::owner);
+    }
+
+    /** Whether the repository names an owner, and that is not this one. */
+    boolean isTakenFrom(Optional<String> cluster) {
+        return owner().isPresent() && !owner().equals(cluster);
     }
 
     /** Returns this database and those before it. */
@@ -155,16 +235,8 @@ public record BackupCatalog(
         return backups.stream().reduce((older, newer) -> newer);
     }
 
-    /** Returns the backup from which a recovery reaches this time, or the latest. */
-    Backup baseFor(Optional<Instant> time) throws PostgresException {
-        return keeping(each -> time.filter(then -> !each.reaches(then) || then.isAfter(Instant.now()))
-                        .isEmpty())
-                .latest()
-                .orElseThrow(() -> new PostgresException(
-                        backups.isEmpty()
-                                ? "there is no backup yet"
-                                : time.orElseThrow() + " is outside the restorable range, from "
-                                        + backups.get(0).restorableFrom() + " to now"));
+    Backup requireLatest() throws PostgresException {
+        return latest().orElseThrow(() -> new PostgresException("there is no backup yet"));
     }
 
     long lastTimeline() {

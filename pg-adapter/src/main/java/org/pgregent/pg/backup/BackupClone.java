@@ -48,7 +48,7 @@ public record BackupClone(
         }
         Optional<Generation> first = generation.get();
         BackupCatalog catalog = repository.catalog();
-        Backup backup = catalog.baseFor(Optional.empty());
+        Backup backup = catalog.requireLatest();
         // The WAL with which a generation begins is not archived, so no earlier backup leads to it.
         if (first.filter(start -> !start.system().value().equals(catalog.system())
                         || backup.timeline().isBefore(start.start().timeline()))

@@ -41,6 +41,9 @@ public final class BackupRecords {
     public static final String DRILL_PASSED = "drill_passed_at";
     public static final String DRILL_FAILED = "drill_failed_at";
 
+    /** When a drill first failed in a way that a new full backup may cure. */
+    static final String SUSPECTED = "suspected_at";
+
     private final Path file;
     private final Map<String, Long> values = new ConcurrentSkipListMap<>();
 
@@ -85,6 +88,11 @@ public final class BackupRecords {
         return get(GAP) > 0 && get(GAP) >= get(BACKUP);
     }
 
+    /** Returns empty if a drill has passed since. */
+    Optional<Instant> suspectedSince() {
+        return get(SUSPECTED) >= get(DRILL_PASSED) ? time(SUSPECTED) : Optional.empty();
+    }
+
     Map<String, Long> all() {
         return new TreeMap<>(values);
     }
@@ -92,9 +100,10 @@ public final class BackupRecords {
     /** A time in the future comes from a wrong clock, and would hide all later events. */
     void learnFrom(ClusterView cluster, Instant now) {
         for (MemberView member : cluster.members()) {
-            Stream.of(GAP, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED).forEach(name -> of(member, name)
-                    .filter(time -> time <= now.getEpochSecond())
-                    .ifPresent(time -> values.merge(name, time, Math::max)));
+            Stream.of(GAP, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)
+                    .forEach(name -> of(member, name)
+                            .filter(time -> time <= now.getEpochSecond())
+                            .ifPresent(time -> values.merge(name, time, Math::max)));
         }
     }
 

@@ -10,7 +10,7 @@ record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now)
     /** A copy cannot replay the creation of a tablespace, so that needs a new backup, as a gap in the archive does. */
     boolean isBackupDue(Instant tablespacesChanged) {
         Optional<Instant> last = current.latest().map(Backup::start);
-        return records.hasGap()
+        return needsNewChain()
                 || isOlder(last, 1)
                 || last.filter(start ->
                                 start.plusSeconds(1).isBefore(tablespacesChanged) && tablespacesChanged.isBefore(now))
@@ -18,15 +18,36 @@ record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now)
     }
 
     boolean isFullDue() {
-        return isOlder(current.keeping(Backup::full).latest().map(Backup::start), 7);
+        return needsNewChain() || isOlder(lastFull(), 7);
     }
 
-    /** A failed drill is repeated after a day. */
+    /** A differential backup would inherit the damage. One full backup is enough: if drills still fail, it was not the cause. */
+    private boolean needsNewChain() {
+        return records.hasGap()
+                || records.suspectedSince().filter(time -> !hasFullAfter(time)).isPresent();
+    }
+
+    /** A failed drill is repeated after the next full backup, or after a day. */
     boolean isDrillDue(int days) {
-        return days > 0
-                && current.latest().isPresent()
-                && isOlder(records.time(BackupRecords.DRILL_PASSED), days)
-                && isOlder(records.time(BackupRecords.DRILL_FAILED), 1);
+        if (days == 0 || current.latest().isEmpty()) {
+            return false;
+        }
+        if (records.get(BackupRecords.DRILL_FAILED) <= records.get(BackupRecords.DRILL_PASSED)) {
+            return isOlder(records.time(BackupRecords.DRILL_PASSED), days);
+        }
+        Optional<Instant> failed = records.time(BackupRecords.DRILL_FAILED);
+        return isOlder(failed, 1) || hasFullAfter(failed.orElseThrow());
+    }
+
+    private boolean hasFullAfter(Instant time) {
+        return current.keeping(Backup::full)
+                .latest()
+                .filter(full -> full.stop().isAfter(time))
+                .isPresent();
+    }
+
+    private Optional<Instant> lastFull() {
+        return current.keeping(Backup::full).latest().map(Backup::start);
     }
 
     /** Also true if the event has never happened. */

@@ -12,6 +12,7 @@ import org.pgregent.pg.config.BackupSettings;
  * @param busy whether a backup is running, or the repository has not been read yet
  * @param gap when WAL was found to be missing, unless there is a later backup
  * @param unconfirmed the number of WAL files from before the promotion that could not be archived so far
+ * @param defects what is wrong with the repository's content
  * @param drill when the last successful drill ended
  */
 public record BackupStatus(
@@ -21,5 +22,6 @@ public record BackupStatus(
         boolean busy,
         Optional<Instant> gap,
         int unconfirmed,
+        RepositoryDefects defects,
         Optional<Instant> drill,
         boolean drillFailed) {}

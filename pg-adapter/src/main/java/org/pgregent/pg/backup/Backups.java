@@ -53,6 +53,7 @@ public final class Backups implements AutoCloseable {
     private final ArchiveKeeper archive;
     private final RestoreJobs restores;
     private final Job backup = new Job();
+    private final BackupWriter writer = new BackupWriter();
 
     private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(2, work -> {
         Thread thread = new Thread(work, "backups");
@@ -63,6 +64,7 @@ public final class Backups implements AutoCloseable {
     private volatile Optional<Observation> seen = Optional.empty();
     private volatile Optional<BackupCatalog> listed = Optional.empty();
     private volatile Optional<String> listingError = Optional.empty();
+    private volatile RepositoryDefects defects = RepositoryDefects.NONE;
     private volatile String lastWarning = "";
     private List<Object> scheduledFor = List.of();
     private Deadline nextListing = Deadline.in(Duration.ZERO);
@@ -128,6 +130,7 @@ public final class Backups implements AutoCloseable {
                 backup.isRunning() || listed.isEmpty(),
                 records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
                 archive.unconfirmed(),
+                defects,
                 records.time(BackupRecords.DRILL_PASSED),
                 records.get(BackupRecords.DRILL_FAILED) > records.get(BackupRecords.DRILL_PASSED));
     }
@@ -174,6 +177,9 @@ public final class Backups implements AutoCloseable {
                 now.backup(),
                 now.isPrimary(),
                 records.get(BackupRecords.GAP),
+                records.get(BackupRecords.SUSPECTED),
+                records.get(BackupRecords.BACKUP),
+                now.cluster().config(),
                 now.cluster().generation());
         if (situation.equals(scheduledFor) && !nextListing.hasPassed()) {
             return;
@@ -194,6 +200,9 @@ public final class Backups implements AutoCloseable {
                 && due.isDrillDue(repository.settings().drillDays())
                 && restores.hasRoomForDrill(current.latest().orElseThrow())) {
             restores.startDrill(repository);
+        }
+        if (now.isPrimary() && !defects.takenOver()) {
+            writer.saveConfiguration(repository, current, now.cluster());
         }
     }
 
@@ -229,7 +238,8 @@ public final class Backups implements AutoCloseable {
 
     private BackupCatalog list(Repository repository) throws PostgresException, InterruptedException {
         try {
-            BackupCatalog catalog = catalog(repository).restorableIn(cluster());
+            BackupCatalog catalog = catalog(repository);
+            defects = RepositoryDefects.of(repository, catalog, cluster());
             BackupCatalog current = catalog.currentIn(cluster());
             current.latest().ifPresent(last -> records.raise(BackupRecords.BACKUP, last.stop()));
             listed = Optional.of(current);
@@ -267,19 +277,11 @@ public final class Backups implements AutoCloseable {
                 "waiting for archive_command to take effect, which ALTER SYSTEM or a pending restart can prevent");
         // pgBackRest refuses to work until the first checkpoint after a promotion has ended.
         sql.checkpoint(Deadline.in(RETRY_INTERVAL));
-        boolean full = requestedFull
-                || new BackupSchedule(list(repository).currentIn(cluster()), records, Instant.now()).isFullDue();
-        repository.copy(
-                "Taking a " + (full ? "full" : "differential") + " backup",
-                Repository.UNLIMITED,
-                progress,
-                List.of("--type=" + (full ? "full" : "diff"), "backup"));
-        Backup taken = list(repository).latest().orElseThrow();
-        return "The backup %s of %s MB took %s s."
-                .formatted(
-                        taken.label(),
-                        taken.bytes() >> 20,
-                        Duration.between(taken.start(), taken.stop()).toSeconds());
+        BackupCatalog catalog = list(repository);
+        boolean full =
+                requestedFull || new BackupSchedule(catalog.currentIn(cluster()), records, Instant.now()).isFullDue();
+        writer.backUp(repository, catalog, full, progress);
+        return BackupWriter.describe(list(repository).requireLatest());
     }
 
     private void await(String query, String expected, String activity) throws PostgresException, InterruptedException {
@@ -322,14 +324,13 @@ public final class Backups implements AutoCloseable {
                         backup.toJson(),
                         "restore",
                         restores.job.toJson(),
-                        "copy",
-                        restores.copy.target().orElse(""),
                         "connection",
                         BackupSettings.quoted(restores.copy.connection()),
                         "id",
                         seen.flatMap(Observation::backup)
                                 .map(BackupSettings::id)
                                 .orElse(""));
+            case "copy" -> BackupJson.fields(restores.copy.content());
             case "discard" -> restores.startRemoval();
             default ->
                 handle(
@@ -355,20 +356,29 @@ public final class Backups implements AutoCloseable {
                                         .equals(Optional.of(
                                                 repository.settings().id()))
                                 && Files.deleteIfExists(repository.settings().file(files.config())));
+            case "take-over" -> {
+                reports.takeOver();
+                yield Map.of();
+            }
             case "options" -> Map.of("options", repository.options());
             case "mark" -> Map.of("name", mark(repository));
             case "timeline" ->
                 Map.of(
                         "highest",
                         Math.max(
-                                repository.catalog().lastTimeline(),
+                                ArchiveListing.read(repository, repository.catalog())
+                                        .highestTimeline(),
                                 restores.copy.server().timeline()));
-            case "list" -> reports.describe(list(repository), records);
+            case "list" -> {
+                BackupCatalog catalog = list(repository);
+                yield BackupJson.fields(
+                        reports.describe(catalog, restores.ranges(repository, catalog), records, cluster()));
+            }
             case "backup" ->
                 backup.start(
                         "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
             case "verify" -> restores.startDrill(repository);
-            case "restore" -> restores.startRestore(repository, String.valueOf(request.get("to")));
+            case "restore" -> restores.startRestore(repository, RestoreRequest.of(request));
             default ->
                 throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
         };

@@ -5,13 +5,15 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.process.Commands;
@@ -53,35 +55,114 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 pgBackRest(TIMEOUT, line -> {}, BackupCatalog.ARGUMENTS).lines());
     }
 
-    /** Copies the files of the backup from which a recovery reaches the time, or of the latest. */
-    public void restore(BackupCatalog catalog, Optional<Instant> time, boolean toTheEnd, Consumer<String> progress)
+    /** The backup and the WAL that a request needs. */
+    public static final class Source {
+        private final BackupCatalog database;
+        private final ArchiveIndex archive;
+        private final RestorePlan plan;
+
+        private Source(BackupCatalog database, ArchiveIndex archive, RestoreRequest request) throws PostgresException {
+            this.database = database;
+            this.archive = archive;
+            this.plan = new RestorePlanner(database, archive, Optional.empty()).plan(request);
+        }
+
+        public BackupCatalog database() {
+            return database;
+        }
+
+        /** Returns the dynamic configuration as JSON, which may be newer than the file in the backup. */
+        public Optional<String> configuration() {
+            return database.keeping(backup -> archive.isInHistory(backup, plan.timeline()))
+                    .keeping(
+                            backup -> plan.request().time().map(backup::reaches).orElse(true))
+                    .latest()
+                    .flatMap(BackupCatalog.Backup::configuration);
+        }
+
+        private Attempt attempt() {
+            return new Attempt(
+                    database.system(),
+                    plan.base().label(),
+                    plan.timeline().number(),
+                    plan.request().time().orElse(Instant.MAX),
+                    plan.lastSegment().bytes());
+        }
+    }
+
+    /** Equal attempts restore the same data. */
+    private record Attempt(String system, String backup, long timeline, Instant time, long lastSegment) {}
+
+    /** The file "recovered", with which a repeated command need not repeat the recovery. */
+    private record Recovered(Attempt attempt, long timeline, long lsn, Instant asOf, boolean atTarget) {
+        RestorePlan.Outcome outcome() {
+            return new RestorePlan.Outcome(
+                    new WalEnd(new Timeline(timeline), new Lsn(lsn)), Optional.of(asOf), atTarget);
+        }
+    }
+
+    /** Fails if the repository cannot fulfill the request. */
+    public Source choose(BackupCatalog catalog, RestoreRequest request) throws PostgresException, InterruptedException {
+        BackupCatalog database = catalog.databaseFor(request);
+        return new Source(database, ArchiveListing.read(programFor(database), database), request);
+    }
+
+    /** Copies the backup, replays the WAL, and says what the stopped database then contains. */
+    public RestoredContent restore(Source source, Path bin, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        BackupCatalog.Backup backup = catalog.baseFor(time);
-        String request = backup.label() + " " + catalog.system() + " "
-                + time.map(Instant::toString).orElse(catalog.lastSegment()) + "\n";
-        // The archive may have been repaired since a recovery that ended early.
-        if (isRecovered()
-                && read("../request").equals(request)
-                && (!toTheEnd || read("../recovered").compareTo(catalog.lastSegment()) >= 0)) {
+        RestorePlan plan = source.plan;
+        Optional<RestoredContent> earlier = ofLastAttempt(source, progress);
+        if (earlier.isPresent()) {
             progress.accept("Using the database that the last attempt has restored");
-            return;
+            return earlier.get();
         }
         delete(Stream.of("recovered", "data", "tablespaces").map(work::resolve).toArray());
-        owner().write(work.resolve("request"), request);
-        Optional<String> lack = DiskSpace.lackOfRoom(work, backup.bytes());
+        Optional<String> lack = DiskSpace.lackOfRoom(work, plan.base().bytes());
         if (lack.isPresent()) {
             throw new PostgresException(lack.get() + ": free some space, or use another --base-dir");
         }
-        List<String> arguments = new ArrayList<>(List.of("--stanza=" + catalog.stanza(), "--log-level-console=detail"));
-        arguments.addAll(owner().restoreArguments(
-                        backup,
-                        work.resolve("tablespaces"),
-                        "time",
-                        time.map(RecoveryServer::target).orElse("")));
-        pgBackRest(
-                Repository.UNLIMITED,
-                Repository.percentages("Restoring the backup " + backup.label(), progress),
-                arguments);
+        owner().restoreFiles(programFor(source.database), plan.base(), progress);
+        progress.accept("Replaying WAL");
+        RecoveryServer server = restoredServer(bin);
+        RestorePlan.Outcome outcome = new ArchiveRecovery(server, plan).toRequestedTime();
+        server.stop("fast");
+        Recovered recovered = new Recovered(
+                source.attempt(),
+                outcome.end().timeline().number(),
+                outcome.end().position().bytes(),
+                outcome.lastTransaction().orElse(plan.base().start()),
+                outcome.atTarget());
+        server.write(work.resolve("recovered"), BackupJson.text(recovered));
+        return plan.judge(outcome);
+    }
+
+    private Optional<RestoredContent> ofLastAttempt(Source source, Consumer<String> progress)
+            throws InterruptedException {
+        if (!isRecovered()) {
+            return Optional.empty();
+        }
+        try {
+            Recovered last = BackupJson.parse(read("../recovered"), Recovered.class);
+            return last.attempt().equals(source.attempt())
+                    ? Optional.of(source.plan.judge(last.outcome()))
+                    : Optional.empty();
+        } catch (PostgresException | IOException unusable) {
+            // The archive may have been repaired since a recovery that ended early.
+            progress.accept("The last attempt has not restored what is requested, so it is repeated");
+            return Optional.empty();
+        }
+    }
+
+    private RecoveryServer restoredServer(Path bin) throws PostgresException, InterruptedException {
+        return server(Optional.of(bin), ConfFile.values(read("postgresql.conf.backup")));
+    }
+
+    private PgBackRest programFor(BackupCatalog database) {
+        return (timeout, onLine, arguments) -> pgBackRest(
+                timeout,
+                onLine,
+                Stream.concat(Stream.of("--stanza=" + database.stanza()), arguments.stream())
+                        .toList());
     }
 
     /** Returns a file of the restored data directory, or an empty string. */
@@ -104,31 +185,15 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 : "";
     }
 
-    /**
-     * Replays the WAL, and runs the statements in a new generation. Returns their output.
-     *
-     * @param toTheEnd whether the recovery must reach the archive's last file, because at a gap it would end without an error
-     */
-    public List<String> recover(BackupCatalog catalog, boolean toTheEnd, Path bin, List<String> statements)
+    /** Moves the restored database to a new generation, runs the statements in it, and returns their output. */
+    public List<String> beginGeneration(Source source, Path bin, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
-        RecoveryServer server = server(Optional.of(bin), ConfFile.values(read("postgresql.conf.backup")));
-        if (!isRecovered()) {
-            // Replaying CREATE TABLESPACE would write to the original's directory, which this machine may have. It must
-            // fail instead.
-            server.run("", TIMEOUT, "chmod", "500", server.data().resolve("pg_tblspc"))
-                    .orThrow();
-            server.recover();
-            server.stop("fast");
-            server.write(work.resolve("recovered"), server.lastReplayedSegment());
-        }
-        if (toTheEnd) {
-            RecoveryServer.requireEnd(
-                    read("../recovered").strip(), catalog.lastSegment(), "to go on without them, add --accept-gap");
-        }
+        BackupCatalog catalog = source.database;
+        RecoveryServer server = restoredServer(bin);
         server.write(server.data().resolve(ORIGIN), catalog.lastSegment());
         // The lost cluster may have begun a timeline without archiving any of it, and one number must stay unused.
-        List<String> output =
-                server.beginGeneration(Math.max(server.timeline(), catalog.lastTimeline() + 1) + 2, statements);
+        List<String> output = server.beginGeneration(
+                Math.max(server.timeline(), source.archive.highestTimeline() + 1) + 2, statements);
         server.write(
                 server.data().resolve(GenerationFile.NAME),
                 Generation.of(

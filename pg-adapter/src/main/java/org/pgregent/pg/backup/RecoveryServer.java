@@ -5,19 +5,18 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
-import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.observe.Timelines;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Deadline;
@@ -37,9 +36,6 @@ import org.pgregent.pg.replication.SkippedTimelines;
 public record RecoveryServer(
         List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
-    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
-                    "yyyy-MM-dd HH:mm:ss.SSSSSSx", Locale.ROOT)
-            .withZone(ZoneOffset.UTC);
 
     /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
     public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
@@ -66,10 +62,6 @@ public record RecoveryServer(
             "--config-file=/dev/null",
             "--ident_file=/dev/null");
 
-    static String target(Instant time) {
-        return TIME.format(time);
-    }
-
     public List<String> options() throws PostgresException, InterruptedException {
         Path rules = sockets.resolve("hba-" + port);
         write(rules, "local all all trust\n");
@@ -89,62 +81,77 @@ public record RecoveryServer(
     }
 
     /**
-     * Returns the arguments with which pgBackRest restores into this data directory. It would take the last timeline in the
-     * archive for the latest, even one of a later generation, so {@link #recover} leaves that choice to PostgreSQL.
+     * Copies a backup into this data directory, and its tablespaces beside it. pgBackRest would take the last timeline
+     * in the archive for the latest, even one of another history, so {@link ArchiveRecovery} sets the targets.
      */
-    List<String> restoreArguments(BackupCatalog.Backup backup, Path tablespaces, String type, String target) {
-        List<String> arguments = new ArrayList<>(List.of(
+    void restoreFiles(PgBackRest program, BackupCatalog.Backup backup, Consumer<String> progress)
+            throws PostgresException, InterruptedException {
+        String activity = "Restoring the backup " + backup.label();
+        progress.accept(activity);
+        List<String> arguments = List.of(
+                "--log-level-console=detail",
                 "--pg1-path=" + data,
-                "--tablespace-map-all=" + tablespaces,
+                "--tablespace-map-all=" + data.resolveSibling("tablespaces"),
                 "--set=" + backup.label(),
                 "--target-timeline=current",
                 "--archive-mode=off",
-                "restore"));
-        if (!target.isEmpty()) {
-            // A server that pauses at its target would keep the locks of the transactions that were open then.
-            arguments.addAll(List.of("--type=" + type, "--target=" + target, "--target-action=promote"));
+                "restore");
+        try {
+            program.run(Repository.UNLIMITED, Repository.percentages(activity, progress), arguments);
+        } catch (PostgresException e) {
+            throw new PostgresException(
+                    e.getMessage() + ". If the backup " + backup.label()
+                            + " is damaged, a restore can begin with another: see --set",
+                    e);
         }
-        return arguments;
     }
 
-    /** Returns when the server accepts writes. A recovery fails if it ends before its target, or nearly fills the disk. */
-    void start(String... more) throws PostgresException, IOException, InterruptedException {
-        Path log = data.resolveSibling("postmaster.log");
-        if (!isRunning()) {
-            // A failure shows in the loop below, with the server's own reason.
-            run(
-                    "",
-                    TIMEOUT,
-                    programs.find("pg_ctl"),
-                    "start",
-                    "-D",
-                    data,
-                    "-l",
-                    log,
-                    "-o",
-                    BackupSettings.quoted(options()) + " " + String.join(" ", more));
+    /** Returns when the server accepts writes. */
+    void start() throws PostgresException, IOException, InterruptedException {
+        if (!tryToStart(List.of())) {
+            throw new PostgresException("PostgreSQL does not start on the restored data: " + logTail());
+        }
+    }
+
+    /** Returns true when the server accepts writes, or false when it has exited. Fails if it nearly fills the disk. */
+    boolean tryToStart(List<String> moreOptions) throws PostgresException, IOException, InterruptedException {
+        if (!mayBeRunning()) {
+            String all = BackupSettings.quoted(options()) + " " + BackupSettings.quoted(moreOptions);
+            // A failure shows in the loop below, and the log has the server's own reason.
+            run("", TIMEOUT, programs.find("pg_ctl"), "start", "-D", data, "-l", log(), "-o", all);
         }
         for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
             Optional<String> lack = DiskSpace.lackOfRoom(data, 0);
-            if (!isRunning() || lack.isPresent()) {
-                throw new PostgresException(lack.orElseGet(() ->
-                        "the recovery has failed; it cannot cross a gap in the archive or a CREATE TABLESPACE, and a time needs a later commit (--to latest does not):  "
-                                + new ServerLog(log, data).tail().replaceFirst(" \\(more in .*", "")));
+            if (lack.isPresent()) {
+                throw new PostgresException(lack.get());
+            } else if (!mayBeRunning()) {
+                return false;
             }
         }
+        return true;
     }
 
-    void recover() throws PostgresException, IOException, InterruptedException {
-        start("--recovery_target_timeline=latest");
+    Path log() {
+        return data.resolveSibling("postmaster.log");
     }
 
-    private boolean isRunning() {
-        return ServerProcesses.pidInFile(data).stream().anyMatch(pid -> ProcFs.hasWorkingDirectory(pid, data));
+    /** The file is deleted with the data, so this does not name it. */
+    String logTail() {
+        return new ServerLog(log(), data).tail().replaceFirst(" \\(more in .*", "");
+    }
+
+    /** Without CAP_SYS_PTRACE, even root cannot see the working directory of the server, but only its command line. */
+    private boolean mayBeRunning() {
+        long pid = ServerProcesses.pidInFile(data).orElse(0);
+        if (ProcFs.hidesWorkingDirectory(pid)) {
+            return ProcFs.title(pid).contains(data.normalize().toString());
+        }
+        return ProcFs.hasWorkingDirectory(pid, data);
     }
 
     private boolean isReady() throws IOException {
         try {
-            return isRunning()
+            return mayBeRunning()
                     && Files.readString(data.resolve("postmaster.pid")).contains("\nready");
         } catch (NoSuchFileException exited) {
             return false;
@@ -152,7 +159,7 @@ public record RecoveryServer(
     }
 
     public void stop(String mode) throws PostgresException, InterruptedException {
-        if (isRunning()) {
+        if (mayBeRunning()) {
             run("", Repository.UNLIMITED, programs.find("pg_ctl"), "stop", "-t", "3600", "-m", mode, "-D", data)
                     .orThrow();
         }
@@ -235,28 +242,13 @@ public record RecoveryServer(
                 line -> {});
     }
 
-    /** Returns the name of the WAL file in which the recovery has ended. */
-    String lastReplayedSegment() throws PostgresException, InterruptedException {
-        List<String> history = run("", TIMEOUT, "cat", data.resolve("pg_wal/%08X.history".formatted(timeline())))
-                .orThrow()
-                .lines();
-        // After a recovery to a time, the file ends with an empty line.
-        String[] end = history.stream()
-                .filter(line -> !line.isBlank())
-                .reduce("", (earlier, later) -> later)
-                .split("\t", 3);
-        return control()
-                .segmentOf(
-                        new Timeline(Long.parseLong(end[0])), Lsn.parse(end[1]).bytes() - 1);
-    }
-
-    /** At a gap, a recovery without a target ends without an error. */
-    static void requireEnd(String reached, String last, String remedy) throws PostgresException {
-        if (reached.compareTo(last) < 0) {
-            throw new PostgresException(
-                    "the recovery has ended in the WAL file %s, but the archive goes on to %s. It has a gap, or the cluster's data was replaced after the last backup, so later commits would be missing: %s"
-                            .formatted(reached, last, remedy));
-        }
+    /** Returns where the recovery has ended, which is where the server's new timeline has begun. */
+    WalEnd endOfRecovery() throws PostgresException, InterruptedException {
+        Path file = data.resolve("pg_wal/%08X.history".formatted(timeline()));
+        List<PostgresView.HistoryLine> history = Timelines.parse(
+                String.join("\n", run("", TIMEOUT, "cat", file).orThrow().lines()));
+        PostgresView.HistoryLine last = history.get(history.size() - 1);
+        return new WalEnd(last.timeline(), last.switchPoint());
     }
 
     ControlData.Listing control() throws PostgresException, InterruptedException {

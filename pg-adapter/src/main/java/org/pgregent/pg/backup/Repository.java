@@ -1,10 +1,14 @@
 package org.pgregent.pg.backup;
 
+import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -18,7 +22,7 @@ import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
 
 /** Runs pgBackRest on one repository. Its methods block. */
-record Repository(BackupSettings settings, PgConfig config, Connections connections) {
+record Repository(BackupSettings settings, PgConfig config, Connections connections) implements PgBackRest {
 
     static final Duration UNLIMITED = Duration.ofDays(30);
 
@@ -28,6 +32,9 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
 
     /** After a partial write, pgBackRest exits with this code, but can name the reason of an earlier error. */
     private static final int WRITE_ERROR = 64;
+
+    /** With less, a repository may not take another segment. */
+    private static final long FREE_BYTES_MIN = 16 << 20;
 
     private static final String NODE = """
             repo1-retention-full-type=time
@@ -117,15 +124,59 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                         .toList());
     }
 
-    private Commands.Result run(Duration timeout, Consumer<String> onLine, List<String> arguments)
+    /** Sets a note on a backup. It travels in the environment, which other users cannot see. */
+    void annotate(BackupCatalog.Backup backup, Annotation note, String value)
+            throws PostgresException, InterruptedException {
+        run(
+                SHORT,
+                line -> {},
+                List.of("--io-timeout=5", "--set=" + backup.label(), "annotate"),
+                Map.of("PGBACKREST_ANNOTATION", note.option(value)));
+    }
+
+    /** Says so if the repository is a directory on a full disk. pgBackRest often reports only a consequence of that. */
+    Optional<String> lackOfRoom() throws IOException {
+        List<String> options = isConfigured() ? options() : List.of();
+        if (options.contains("repo1-type=s3")) {
+            return Optional.empty();
+        }
+        for (String option : options) {
+            String[] parts = option.split("=", 2);
+            if (parts[0].equals("repo1-path") && isFull(new File(parts[1]))) {
+                return Optional.of("the repository " + parts[1] + " is full");
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** A file system without a known size reports zero for both. */
+    private static boolean isFull(File directory) {
+        return directory.getTotalSpace() > 0 && directory.getUsableSpace() < FREE_BYTES_MIN;
+    }
+
+    @Override
+    public Commands.Result run(Duration timeout, Consumer<String> onLine, List<String> arguments)
+            throws PostgresException, InterruptedException {
+        return run(timeout, onLine, arguments, Map.of());
+    }
+
+    private Commands.Result run(
+            Duration timeout, Consumer<String> onLine, List<String> arguments, Map<String, String> variables)
             throws PostgresException, InterruptedException {
         try {
             List<String> command = Stream.of(RecoveryServer.BOUND, settings.program(config), arguments)
                     .flatMap(List::stream)
                     .toList();
-            return checked(Commands.run(command, connections.localEnvironment(), Deadline.in(timeout), onLine));
+            Map<String, String> environment = new HashMap<>(connections.localEnvironment());
+            environment.putAll(variables);
+            Commands.Result result = Commands.run(command, environment, Deadline.in(timeout), onLine);
+            if (!result.isSuccess()) {
+                throw new PostgresException(
+                        lackOfRoom().map(full -> full + "; ").orElse("") + errorOf(result));
+            }
+            return result;
         } catch (IOException e) {
-            throw new PostgresException("cannot find PostgreSQL's socket: " + DataDirectory.reason(e), e);
+            throw new PostgresException("cannot run pgBackRest: " + DataDirectory.reason(e), e);
         }
     }
 
@@ -139,13 +190,17 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
         if (result.isSuccess()) {
             return result;
         }
+        throw new PostgresException(errorOf(result));
+    }
+
+    private static String errorOf(Commands.Result result) {
         // The lines that follow an error can quote requests and responses, with the name of the key.
-        throw new PostgresException(result.lines().stream()
+        return result.lines().stream()
                 .filter(line -> line.contains("ERROR: "))
                 .findFirst()
                 .map(line ->
                         "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "")
                                 + (result.exitCode() == WRITE_ERROR ? "; check for a full disk" : ""))
-                .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest"));
+                .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest");
     }
 }

@@ -3,12 +3,11 @@ package org.pgregent.pg.backup;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.process.Deadline;
@@ -29,13 +28,17 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
             throw new PostgresException(
                     "this cluster is a copy, and its original still writes to that repository: use another path");
         }
-        boolean hasBackups = !catalog.backups().isEmpty();
+        boolean hasBackups = catalog.latestOfAll(backup -> true).isPresent();
+        boolean hasOtherOwner =
+                hasBackups && !catalog.owner().equals(repository.settings().owner());
         return sql.runLong(
                 "reading the settings for archiving",
                 Deadline.in(TIMEOUT),
                 statement -> Map.of(
                         "has_backups",
                         hasBackups,
+                        "has_other_owner",
+                        hasOtherOwner,
                         "needs_restart",
                         "off".equals(LocalSql.text(statement, "SHOW archive_mode")),
                         "has_archive",
@@ -46,47 +49,51 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
                                                 "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))));
     }
 
-    Map<String, Object> describe(BackupCatalog catalog, BackupRecords records)
-            throws PostgresException, InterruptedException {
-        Map<String, Object> json = new TreeMap<>();
-        json.put(
-                "backups",
-                catalog.backups().stream()
-                        .map(each -> Map.of(
-                                "label",
-                                each.label(),
-                                "full",
-                                each.full(),
-                                "time",
-                                each.restorableFrom().toString(),
-                                "megabytes",
-                                each.bytes() >> 20))
-                        .toList());
-        json.put("program", BackupSettings.quoted(repository.settings().program(repository.config())));
-        catalog.databases()
-                .skip(1)
-                .flatMap(each -> each.backups().stream())
-                .map(BackupCatalog.Backup::restorableFrom)
-                .min(Comparator.naturalOrder())
-                .ifPresent(time -> json.put("former", time.toString()));
-        records.time(BackupRecords.GAP).ifPresent(time -> json.put("gap", time.toString()));
-        records.time(BackupRecords.DRILL_PASSED)
-                .ifPresent(time -> json.put(
-                        "drill",
-                        time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s"));
-        if (onPrimary) {
-            // The time of archiving says nothing about the content of a file that has waited.
-            Optional.ofNullable(
-                            sql.runLong(
-                                    "reading pg_stat_archiver",
-                                    Deadline.in(TIMEOUT),
-                                    statement -> LocalSql.text(
-                                            statement,
-                                            "SELECT floor(extract(epoch FROM least(last_archived_time, (SELECT min(modification) FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'))))::bigint FROM pg_stat_archiver")))
-                    .ifPresent(seconds -> json.put(
-                            "archived",
-                            Instant.ofEpochSecond(Long.parseLong(seconds)).toString()));
+    /** Makes the cluster of these settings the repository's owner. */
+    void takeOver() throws PostgresException, InterruptedException {
+        Optional<BackupCatalog.Backup> latest = repository.catalog().latestOfAll(backup -> true);
+        String owner =
+                repository.settings().owner().orElseThrow(() -> new PostgresException("the request names no owner"));
+        if (latest.isPresent()) {
+            repository.annotate(latest.get(), Annotation.OWNER, owner);
         }
-        return json;
+    }
+
+    BackupList describe(
+            BackupCatalog catalog, List<BackupList.Range> ranges, BackupRecords records, ClusterView cluster)
+            throws PostgresException, InterruptedException {
+        List<BackupList.Entry> backups = catalog.backups().stream()
+                .map(each -> new BackupList.Entry(
+                        each.label(),
+                        each.full(),
+                        each.restorableFrom(),
+                        each.timeline().number(),
+                        each.bytes(),
+                        each.hasChecksumErrors(),
+                        catalog.isOf(cluster) && BackupCatalog.isForeign(each, cluster)))
+                .toList();
+        String drill = records.time(BackupRecords.DRILL_PASSED)
+                .map(time -> time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s")
+                .orElse("none");
+        Instant limit = backlogSince().orElse(Instant.MAX);
+        return new BackupList(
+                ranges.stream()
+                        .map(range -> range.ending() == BackupList.Ending.OPEN ? range.endingBy(limit) : range)
+                        .toList(),
+                backups,
+                drill,
+                BackupSettings.quoted(repository.settings().program(repository.config())));
+    }
+
+    /** The time of archiving says nothing about the content of a file that has waited. */
+    private Optional<Instant> backlogSince() throws PostgresException, InterruptedException {
+        if (!onPrimary) {
+            return Optional.empty();
+        }
+        String query = "SELECT floor(extract(epoch FROM min(modification)))::bigint"
+                + " FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
+        String seconds = sql.runLong(
+                "listing the unarchived WAL", Deadline.in(TIMEOUT), statement -> LocalSql.text(statement, query));
+        return Optional.ofNullable(seconds).map(Long::parseLong).map(Instant::ofEpochSecond);
     }
 }

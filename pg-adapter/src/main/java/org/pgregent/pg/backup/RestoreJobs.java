@@ -5,14 +5,17 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -56,13 +59,13 @@ public final class RestoreJobs {
         if (job.isRunning() && copy.lackOfRoom(0).isPresent()) {
             LOG.warn("Canceling any restore, because the cluster needs the remaining disk space");
             job.stop(name -> name.startsWith("restore"));
-        } else if (!job.isRunning()
-                && (Files.exists(drillCopy.directory())
-                        || Files.exists(copy.directory()) && copy.target().isEmpty())) {
-            job.start(
-                    "removal of an unfinished copy",
-                    progress -> discard(copy.target().isEmpty()));
+        } else if (!job.isRunning() && hasUnfinishedCopy()) {
+            job.start("removal of an unfinished copy", progress -> discard(!copy.isComplete()));
         }
+    }
+
+    private boolean hasUnfinishedCopy() {
+        return Stream.of(copy, drillCopy).anyMatch(each -> Files.exists(each.directory()) && !each.isComplete());
     }
 
     boolean hasRoomForDrill(Backup latest) throws IOException {
@@ -73,18 +76,11 @@ public final class RestoreJobs {
         return job.start(DRILL, progress -> drill(repository, progress));
     }
 
-    Map<String, Object> startRestore(Repository repository, String time)
+    Map<String, Object> startRestore(Repository repository, RestoreRequest request)
             throws PostgresException, InterruptedException {
         requireUnusedCopy();
         job.stop(DRILL::equals);
-        return job.start(
-                "restore to " + time,
-                progress -> restoreTo(
-                        repository,
-                        Optional.of(time)
-                                .filter(given -> !given.equals("latest"))
-                                .map(Instant::parse),
-                        progress));
+        return job.start("restore " + request.options(), progress -> restore(repository, request, progress));
     }
 
     Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
@@ -97,22 +93,30 @@ public final class RestoreJobs {
     private String drill(Repository repository, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         Instant began = Instant.now();
+        boolean suspectsBackup = false;
         try {
-            Backup last = repository
-                    .catalog()
-                    .currentIn(cluster.get())
-                    .latest()
-                    .orElseThrow(() -> new PostgresException("there is no backup yet: run 'regentctl backup now'"));
-            drillCopy.restore(repository, last, "name", markOnPrimary(progress), progress);
+            // A backup that ends after the restore point could not be recovered to it.
+            BackupCatalog catalog = repository.catalog();
+            String restorePoint = markOnPrimary(progress);
+            RestorePlanner planner = planner(repository, catalog, catalog, Optional.of(began), Optional.empty());
+            drillCopy.discard();
+            drillCopy.requireRoom(catalog.requireLatest().bytes());
+            // A new backup cures none of the failures up to here.
+            suspectsBackup = true;
+            RestorePlan plan = planner.plan(RestoreRequest.LATEST);
+            drillCopy.restoreFiles(repository, plan, progress).toRestorePoint(restorePoint);
             long seconds = Duration.between(began, Instant.now()).toSeconds();
             progress.accept("Checking tables and indexes");
-            drillCopy.check();
+            new DrillCheck(drillCopy).run();
             records.raise(BackupRecords.DRILL_BEGAN, began);
             records.raise(BackupRecords.DRILL_PASSED, Instant.now());
             return "The drill has passed: the backup %s was recovered up to the present in %s s, and its check found no damage."
-                    .formatted(last.label(), seconds);
+                    .formatted(plan.base().label(), seconds);
         } catch (PostgresException | IOException e) {
             records.raise(BackupRecords.DRILL_FAILED, Instant.now());
+            if (suspectsBackup && records.suspectedSince().isEmpty()) {
+                records.raise(BackupRecords.SUSPECTED, Instant.now());
+            }
             throw e;
         } finally {
             drillCopy.discard();
@@ -127,30 +131,71 @@ public final class RestoreJobs {
                 .get("name"));
     }
 
-    private String restoreTo(Repository repository, Optional<Instant> time, Consumer<String> progress)
+    private String restore(Repository repository, RestoreRequest request, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        String target = time.map(RecoveryServer::target).orElse(RestoredCopy.LATEST);
-        if (copy.target().filter(other -> !other.equals(target)).isPresent()) {
+        if (!copy.isComplete()) {
+            copy.restore(repository, plan(repository, request, progress), progress);
+        } else if (request.time().isEmpty() || !copy.content().options().equals(request.options())) {
+            // The archive goes on, so a second request for its end is not the same as the first.
             throw new PostgresException(
-                    "this node has a copy as of " + copy.target().get()
+                    "this node has a copy as of " + copy.content().asOf()
                             + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
-        } else if (copy.target().isEmpty()) {
-            BackupCatalog catalog = repository
-                    .catalog()
-                    .restorableIn(cluster.get())
-                    .having(backup -> time.filter(backup::reaches).isPresent());
-            Backup base = catalog.baseFor(time);
-            // This fails before the restore, which may take hours.
-            copy.programsOf(catalog.version());
-            try {
-                markOnPrimary(progress);
-            } catch (PostgresException e) {
-                LOG.warn("Restoring from the WAL that is archived so far: {}", e.getMessage());
-            }
-            copy.restore(repository, base, "time", target, progress);
         }
         copy.server().start();
-        return "A copy as of " + target + " is running on " + files.config().name() + ". The cluster is unchanged.";
+        return copy.content().describe("The copy") + "\nIt is running on "
+                + files.config().name() + ". The cluster is unchanged.";
+    }
+
+    private RestorePlan plan(Repository repository, RestoreRequest request, Consumer<String> progress)
+            throws PostgresException, InterruptedException {
+        BackupCatalog catalog = repository.catalog();
+        BackupCatalog database = catalog.databaseFor(request);
+        // This fails before the restore, which may take hours.
+        copy.programsOf(database.version());
+        Optional<Instant> flushed = Optional.of(Instant.now());
+        Optional<String> flushFailure = Optional.empty();
+        try {
+            markOnPrimary(progress);
+        } catch (PostgresException e) {
+            flushed = Optional.empty();
+            flushFailure = Optional.of(String.valueOf(e.getMessage()));
+        }
+        return planner(repository, catalog, database, flushed, flushFailure).plan(request);
+    }
+
+    /** Returns the restorable times of all databases in the catalog, the latest first. Blocks. */
+    List<BackupList.Range> ranges(Repository repository, BackupCatalog catalog)
+            throws PostgresException, InterruptedException {
+        List<BackupList.Range> ranges = new ArrayList<>();
+        for (BackupCatalog database : catalog.databases().toList()) {
+            if (!database.backups().isEmpty()) {
+                ranges.addAll(planner(repository, catalog, database, Optional.empty(), Optional.empty())
+                        .ranges());
+            }
+        }
+        return ranges;
+    }
+
+    private RestorePlanner planner(
+            Repository repository,
+            BackupCatalog catalog,
+            BackupCatalog database,
+            Optional<Instant> flushed,
+            Optional<String> flushFailure)
+            throws PostgresException, InterruptedException {
+        ArchiveIndex archive = ArchiveListing.read(repository, database);
+        ClusterView now = cluster.get();
+        Optional<Timeline> last = BackupCatalog.highestTimelineOf(now);
+        if (!database.equals(catalog) || !database.isOf(now) || last.isEmpty()) {
+            return new RestorePlanner(database, archive, Optional.empty());
+        }
+        Timeline first = now.generation().map(own -> own.start().timeline()).orElse(new Timeline(1));
+        Instant lastBackup = database.latest().map(Backup::stop).orElse(Instant.EPOCH);
+        Optional<Instant> gap = records.time(BackupRecords.GAP).filter(time -> !time.isBefore(lastBackup));
+        return new RestorePlanner(
+                database,
+                archive,
+                Optional.of(new RestorePlanner.Cluster(first, last.get(), flushed, flushFailure, gap)));
     }
 
     private String discard(boolean operatorsCopy) throws PostgresException, InterruptedException {
@@ -175,7 +220,7 @@ public final class RestoreJobs {
     public Path beginGeneration(long timeline, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
         job.stop(any -> true);
-        if (copy.target().isEmpty()) {
+        if (!copy.isComplete()) {
             throw new PostgresException("there is no restored copy: run 'regentctl restore --to TIME'");
         }
         if (copy.isOfAnotherVersion()) {
@@ -193,7 +238,7 @@ public final class RestoreJobs {
         if (Files.exists(own)
                 && Files.exists(other)
                 && Files.mismatch(own, other) < 0
-                && Files.deleteIfExists(copy.directory().resolve("target"))) {
+                && Files.deleteIfExists(copy.contentFile())) {
             AtomicFiles.sync(copy.directory());
         }
     }

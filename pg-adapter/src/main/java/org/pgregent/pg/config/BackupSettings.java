@@ -13,13 +13,15 @@ import org.pgregent.core.model.DynamicConfig;
  * read that configuration, so the repository's options are in a private file on each node.
  *
  * @param id names that file
+ * @param owner identifies this cluster to the repository. A cluster that is rebuilt from a backup has another
  * @param drillDays the interval of restore drills, or zero for none
  * @param trusted false if a thief may have the repository's keys. A backup or WAL can run programs as postgres, so
  *     nothing is then restored unless an operator confirms it. Archiving and backups go on.
  */
-public record BackupSettings(String id, int keepDays, int drillDays, boolean trusted) {
+public record BackupSettings(String id, Optional<String> owner, int keepDays, int drillDays, boolean trusted) {
 
     public static final String KEY = "backup";
+    public static final String OWNER = "owner";
     public static final String TRUSTED = "trusted";
 
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
@@ -33,8 +35,13 @@ public record BackupSettings(String id, int keepDays, int drillDays, boolean tru
         }
         Object declared = section.get(TRUSTED);
         boolean trusted = declared == null || Conversions.bool(declared).orElse(false);
-        return Optional.of(
-                new BackupSettings(id, days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7), trusted));
+        return Optional.of(new BackupSettings(
+                id, ownerIn(section), days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7), trusted));
+    }
+
+    /** The owner stays in the section while backups are disabled. */
+    public static Optional<String> ownerIn(Map<String, Object> section) {
+        return Optional.ofNullable(section.get(OWNER)).map(String::valueOf).filter(owner -> !owner.isEmpty());
     }
 
     private static int days(Map<String, Object> section, String key, int least, int fallback) {

@@ -14,13 +14,13 @@ import org.pgregent.core.model.Timeline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-final class Timelines {
+public final class Timelines {
 
     private static final Logger LOG = LoggerFactory.getLogger(Timelines.class);
 
     private Timelines() {}
 
-    static List<HistoryLine> parse(String text) {
+    public static List<HistoryLine> parse(String text) {
         List<HistoryLine> lines = new ArrayList<>();
         for (String line : text.split("\n")) {
             String[] parts = line.trim().split("\\s+", 3);

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -14,7 +15,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
-import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.process.GenerationFile;
 
 class BackupScheduleTest {
@@ -32,9 +32,19 @@ class BackupScheduleTest {
                 "main",
                 "1",
                 15,
+                "15-1",
                 IntStream.of(hours)
                         .mapToObj(age -> new BackupCatalog.Backup(
-                                "", age == hours[0], ago(age), ago(age), new Timeline(1), Lsn.ZERO, 0))
+                                "",
+                                age == hours[0],
+                                ago(age),
+                                ago(age),
+                                "00000001",
+                                Lsn.ZERO,
+                                0,
+                                false,
+                                Optional.empty(),
+                                Optional.empty()))
                         .toList(),
                 lastSegment,
                 Optional.empty());
@@ -60,12 +70,29 @@ class BackupScheduleTest {
                 .containsExactly(false, true, false);
         schedule.records().raise(BackupRecords.GAP, ago(1));
         assertThat(schedule.isBackupDue(Instant.EPOCH)).isTrue();
+        assertThat(schedule.isFullDue()).isTrue();
+    }
+
+    @Test
+    void aFailedDrillMakesOneFullBackupDueAndThenAnotherDrill() {
+        BackupSchedule before = with(50, 1);
+        BackupRecords records = before.records();
+        records.raise(BackupRecords.DRILL_PASSED, ago(30));
+        records.raise(BackupRecords.SUSPECTED, ago(3));
+        records.raise(BackupRecords.DRILL_FAILED, ago(3));
+        assertThat(List.of(before.isBackupDue(Instant.EPOCH), before.isFullDue(), before.isDrillDue(7)))
+                .containsExactly(true, true, false);
+
+        BackupSchedule after = new BackupSchedule(catalog("", 2), records, NOW);
+        assertThat(List.of(after.isFullDue(), after.isDrillDue(7))).containsExactly(false, true);
+        records.raise(BackupRecords.DRILL_FAILED, ago(1));
+        assertThat(List.of(after.isFullDue(), after.isDrillDue(7))).containsExactly(false, false);
     }
 
     @Test
     void aDrillFollowsItsIntervalAndWaitsADayAfterAFailure() {
         assertThat(with().isDrillDue(7)).isFalse();
-        BackupSchedule schedule = with(1);
+        BackupSchedule schedule = with(50, 1);
         schedule.records().raise(BackupRecords.DRILL_PASSED, ago(169));
         assertThat(Stream.of(0, 7, 8).map(schedule::isDrillDue)).containsExactly(false, true, false);
         schedule.records().raise(BackupRecords.DRILL_FAILED, ago(23));

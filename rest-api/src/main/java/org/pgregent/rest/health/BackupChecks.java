@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.pg.backup.BackupStatus;
+import org.pgregent.pg.backup.RepositoryDefects;
 import org.pgregent.rest.health.Finding.Check;
 
 /** Judges the backups and the WAL archive, on the primary. */
@@ -42,6 +43,7 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
                     "Check the archive; the agent keeps trying"));
         }
         if (status.settings().isPresent()) {
+            findings.addAll(defects());
             backup().or(this::drill).ifPresent(findings::add);
         } else if (!archives) {
             findings.add(Finding.notice(
@@ -49,6 +51,36 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
                     "WAL is not archived, so no backup can undo a mistake such as DROP TABLE",
                     "Run 'regentctl backup enable --repo ...'"));
         }
+        return findings;
+    }
+
+    private List<Finding> defects() {
+        RepositoryDefects defects = status.defects();
+        String newPath = "with 'regentctl backup enable --repo ...'";
+        List<Finding> findings = new ArrayList<>();
+        if (defects.takenOver()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "Another cluster has taken over the repository, so this one takes no backups",
+                    "Give this cluster a new path " + newPath));
+        } else if (defects.foreignBackup().isPresent()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "Another cluster has written the backup "
+                            + defects.foreignBackup().get() + " to the repository",
+                    "Give this cluster a new path " + newPath + ", so that a rebuild cannot confuse the two"));
+        }
+        defects.damagedBackup()
+                .ifPresent(label -> findings.add(warning(
+                        Check.BACKUP,
+                        "The backup " + label + " has found pages with checksum errors",
+                        "Find them with pg_amcheck. If a standby is intact, switch over to it, reinitialize the former primary,"
+                                + " and run 'regentctl backup now --full'")));
+        defects.lackOfRoom()
+                .ifPresent(why -> findings.add(warning(
+                        Check.BACKUP,
+                        "Backups and WAL cannot be stored: " + why,
+                        "Enlarge its disk, and run 'regentctl backup now'")));
         return findings;
     }
 

@@ -1,0 +1,66 @@
+package org.pgregent.ctl;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.pg.backup.BackupList;
+import org.pgregent.pg.backup.BackupList.Ending;
+import org.pgregent.pg.backup.BackupList.Range;
+
+/** Puts the content of a repository into words. */
+final class BackupListing {
+
+    /** A server that archives begins a new segment for its shutdown checkpoint, which follows this header. */
+    private static final int SEGMENT_HEADER_BYTES = 40;
+
+    private BackupListing() {}
+
+    static List<String> lines(BackupList list) {
+        List<String> lines = new ArrayList<>();
+        if (list.ranges().isEmpty() && list.backups().isEmpty()) {
+            return List.of("There is no backup yet. Run 'regentctl backup now'.");
+        } else if (list.ranges().stream().noneMatch(range -> range.ending() == Ending.OPEN)) {
+            lines.add("The latest commits cannot be restored. Run 'regentctl backup now'.");
+        }
+        list.ranges().forEach(range -> lines.add("Restorable " + range.describe() + remark(range) + "."));
+        lines.add("Last successful drill: " + list.drill() + ".");
+        for (BackupList.Entry backup : list.backups()) {
+            lines.add("  %s  %-12s %8s MB  timeline %-3s %s%s%s"
+                    .formatted(
+                            backup.time(),
+                            backup.full() ? "full" : "differential",
+                            backup.bytes() >> 20,
+                            backup.timeline(),
+                            backup.label(),
+                            backup.checksumErrors() ? "  CHECKSUM ERRORS" : "",
+                            backup.foreign() ? "  OF ANOTHER CLUSTER" : ""));
+        }
+        lines.add("To use pgBackRest directly, as postgres: " + list.program());
+        return lines;
+    }
+
+    private static String remark(Range range) {
+        return switch (range.ending()) {
+            case OPEN -> "";
+            case CLOSED -> ", an earlier history with PostgreSQL " + range.version();
+            case GAP -> ", where the WAL has a gap";
+        };
+    }
+
+    /** Says how a replacement of the cluster's data is undone, given the last record of the replaced primary. */
+    static String wayBack(BackupList list, Optional<WalEnd> shutdown) {
+        if (shutdown.isPresent() && list.ranges().stream().anyMatch(range -> endsAt(range, shutdown.get()))) {
+            return "To undo this, with every commit up to the replacement: "
+                    + "sudo regentctl restore --replace-cluster --to latest --timeline "
+                    + shutdown.get().timeline();
+        }
+        return "WARNING: The last commits before the replacement may be only in the old data directories. "
+                + "'regentctl backup list' shows what the archive has.";
+    }
+
+    private static boolean endsAt(Range range, WalEnd shutdown) {
+        return range.timeline() == shutdown.timeline().number()
+                && range.endLsn() + SEGMENT_HEADER_BYTES == shutdown.position().bytes();
+    }
+}
