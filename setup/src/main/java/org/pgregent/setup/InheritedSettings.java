@@ -24,7 +24,8 @@ record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
 
     private static final Pattern KEPT = Pattern.compile("ttl|loop_wait|retry_timeout|failsafe_mode|check_timeline"
             + "|synchronous_(mode|mode_strict|node_count)|maximum_lag_on_\\w+|max_timelines_history|primary_race_backoff"
-            + "|\\w+_timeout|member_slots_ttl|(ignore_|permanent_|permanent_replication_)?slots");
+            + "|(primary|master)_(start|stop)_timeout|manage_synchronized_standby_slots"
+            + "|member_slots_ttl|(ignore_|permanent_|permanent_replication_)?slots");
 
     private static final Pattern KEPT_IN_POSTGRESQL =
             Pattern.compile("use_slots|use_pg_rewind|remove_data_directory_on_\\w+");

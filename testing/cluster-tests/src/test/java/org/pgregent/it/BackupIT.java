@@ -57,14 +57,18 @@ class BackupIT {
                 primary.sql("INSERT INTO orders VALUES (-1); SELECT pg_walfile_name(pg_current_wal_lsn() - 1)");
         write(primary, 8);
         n1.await("rm /var/lib/pgbackrest/archive/main/*/*/" + segment + "-* && echo removed", "removed");
-        assertThat(fails(n1, "regentctl backup verify")).contains("recovery ended before");
-        n1.await(HEALTH, "^DEGRADED.*drill has failed");
+        n1.run("regentctl edit-config --force -s postgresql.backup.drill_days=0");
         n1.run("regentctl reinit n1 --force");
         n1.await("cat /run/agent.log", "instead of the backup.*created using basebackup");
         primary.awaitStandbys();
+        assertThat(fails(n1, "regentctl backup verify")).contains("lacks the WAL segment " + segment);
+        n1.await(HEALTH, "^DEGRADED.*drill has failed");
+        n1.await("regentctl backup list", "^Restorable.*where the WAL has a gap");
         n1.run(
                 "regentctl backup disable --force; test -z \"$(find /var/lib/postgresql/15/.ha.regent/backup -name '*.conf')\"");
         primary.awaitTrue("current_setting('archive_command') = 'true'");
+        // The cluster is still the repository's owner.
+        n1.run(page.block("--keep").strip() + " --force");
     }
 
     @Test

@@ -91,7 +91,16 @@ class DisasterIT {
         n1.run("regentctl backup now; regentctl restore --to latest");
         assertThat(n1.start("regentctl restore --replace-cluster --to latest", "main\n")
                         .exitsWith(1))
-                .contains("as it was at", "--discard");
+                .contains("has a copy as of", "--discard");
+
+        // The printed way back has a commit that came after the copy, and that no other has followed.
+        n1.sql("INSERT INTO orders VALUES (0)");
+        String wayBack =
+                n1.start(replace, "main\n").succeeds().replaceFirst("(?s).*To undo this[^:]*:([^\n]*).*", "$1");
+        assertThat(n1.sql("SELECT min(id) FROM orders")).isEqualTo("1");
+        assertThat(wayBack).startsWith(" sudo regentctl restore");
+        n1.start(wayBack, "main\n").succeeds();
+        assertThat(n1.sql("SELECT min(id) FROM orders")).isEqualTo("0");
 
         // No node can start any more.
 
@@ -146,6 +155,12 @@ class DisasterIT {
         n2.erase();
         join(n3.start("regent invite", ""), List.of(n1));
 
+        n3.run("regentctl edit-config --force -s synchronous_mode_strict=true -s synchronous_node_count=2");
+
+        n3.await(
+                "sudo -u postgres $(regentctl backup list | sed -n 's/.*as postgres: //p') --output=json info"
+                        + " | grep -o 'configuration\":\"[^\"]*' | tail -1 | cut -d'\"' -f3 | basenc -d --base64url || true",
+                "synchronous_node_count");
         String segment = n3.sql("INSERT INTO orders VALUES (3); SELECT pg_walfile_name(pg_switch_wal())");
         String last = n3.sql("INSERT INTO orders VALUES (4); SELECT pg_walfile_name(pg_switch_wal())");
         n3.awaitTrue("last_archived_wal >= '" + last + "' FROM pg_stat_archiver");
@@ -162,9 +177,12 @@ class DisasterIT {
         String file = n1.run("find /mnt/shared/s3 -name '" + segment + "-*'").strip();
         n3.run("mv " + file + " /mnt/shared/hidden; pkill -HUP rclone");
         assertThat(n1.start(init, keys).exitsWith(1)).contains("--accept-gap");
-        assertThat(n1.start(init + " --accept-gap --nodes 1 --cluster test", keys)
+        // Root in a container lacks this capability.
+        String inContainer = "setpriv --bounding-set=-sys_ptrace ";
+        assertThat(n1.start(inContainer + init + " --accept-gap --nodes 1 --cluster test", keys)
                         .succeeds())
-                .contains("last attempt");
+                .contains(
+                        "has the commits up to", "Later commits are missing", "synchronous_mode_strict (a single node");
         n1.awaitTrue("sum(id) = 3 FROM orders");
         n1.erase();
         n3.run("mv /mnt/shared/hidden " + file + "; pkill -HUP rclone");
@@ -177,8 +195,12 @@ class DisasterIT {
         n1.awaitTrue("last_archived_wal ~ '^\\w{24}' FROM pg_stat_archiver");
         n1.run("! grep -rl hush- /var/lib/postgresql /etc/pgregent");
         assertThat(n1.run(listing)).isEqualTo(before);
-        n1.start(page.block("enable --repo s3").strip() + server, keys + "hush-phrase\ny\ny\n")
-                .succeeds();
+        assertThat(n1.run("regentctl show-config"))
+                .contains("synchronous_mode_strict: true", "synchronous_node_count: 2");
+        String enable = page.block("enable --repo s3").strip() + server + " --force";
+        assertThat(n1.start(enable, keys + "hush-phrase\n").exitsWith(1)).contains("backups of another cluster");
+        n1.start(enable + " --take-over", keys + "hush-phrase\nother\n").exitsWith(1);
+        n1.start(enable + " --take-over", keys + "hush-phrase\nmain\n").succeeds();
         assertThat(n1.run("regentctl backup verify")).contains("has passed");
     }
 

@@ -101,7 +101,7 @@ class MajorUpgradeIT {
             }
         }
         assertThat(n1.run("regentctl backup list; regentctl restore --to '" + beforeUpgrades + "'"))
-                .contains("before its last major upgrade", "is running on n1");
+                .contains("an earlier history with PostgreSQL 15", "is running on n1");
         assertThat(n1.start("regentctl restore --replace-cluster", "main\n").exitsWith(1))
                 .contains("from before a major upgrade");
         n1.await("regentctl restore --discard", "no restored copy");
