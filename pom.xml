@@ -80,14 +80,14 @@
     <nullaway.version>0.12.12</nullaway.version>
     <palantir-java-format.version>2.80.0</palantir-java-format.version>
     <picocli.version>4.7.7</picocli.version>
-    <postgresql.version>42.7.14</postgresql.version>
+    <postgresql.version>42.7.15</postgresql.version>
     <slf4j.version>2.0.20</slf4j.version>
     <snakeyaml.version>2.5</snakeyaml.version>
-    <snappy-java.version>1.1.10.7</snappy-java.version>
+    <snappy-java.version>1.1.10.13</snappy-java.version>
     <spring-boot.version>3.5.16</spring-boot.version>
     <testcontainers.version>2.0.5</testcontainers.version>
-    <vertx.version>4.5.27</vertx.version>
-    <zookeeper.version>3.9.5</zookeeper.version>
+    <vertx.version>4.5.35</vertx.version>
+    <zookeeper.version>3.9.7</zookeeper.version>
     <errorprone.checks>
       -Xep:EqualsGetClass:ERROR
       -Xep:ReturnValueIgnored:ERROR

@@ -59,7 +59,13 @@
                 </requireSameVersions>
                 <requireSameVersions>
                   <dependencies>
-                    <dependency>io.netty</dependency>
+                    <!-- This is all of Netty except netty-tcnative, which has version numbers of its own. -->
+                    <dependency>io.netty:netty-buffer</dependency>
+                    <dependency>io.netty:netty-codec*</dependency>
+                    <dependency>io.netty:netty-common</dependency>
+                    <dependency>io.netty:netty-handler*</dependency>
+                    <dependency>io.netty:netty-resolver*</dependency>
+                    <dependency>io.netty:netty-transport*</dependency>
                   </dependencies>
                 </requireSameVersions>
                 <requireSameVersions>
