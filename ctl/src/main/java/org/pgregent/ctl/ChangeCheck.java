@@ -16,6 +16,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
+import org.pgregent.pg.clients.PgBouncerVersion;
 import org.pgregent.pg.clients.PoolerSettings;
 
 /** Has every member check a change of the dynamic configuration before it is written. */
@@ -45,8 +46,7 @@ final class ChangeCheck {
         if (!changed.isEmpty()) {
             request.put("parameters", changed);
         }
-        Optional.ofNullable(after.get(PoolerSettings.KEY))
-                .filter(pooler -> !pooler.equals(before.get(PoolerSettings.KEY)))
+        poolerChange(new DynamicConfig(before), new DynamicConfig(after))
                 .ifPresent(pooler -> request.put(PoolerSettings.KEY, pooler));
         MemberApi api = command.connector().api();
         Map<String, CompletableFuture<Map<String, Object>>> answers = new TreeMap<>();
@@ -67,6 +67,18 @@ final class ChangeCheck {
         return errors.entrySet().stream()
                 .map(error -> String.join(", ", error.getValue()) + ": " + error.getKey())
                 .toList();
+    }
+
+    /** Returns the section to check. Setting pooler.enabled alone does not accept an unsafe PgBouncer. */
+    private static Optional<Map<String, Object>> poolerChange(DynamicConfig before, DynamicConfig after) {
+        Map<String, Object> section = new TreeMap<>(after.section(PoolerSettings.KEY));
+        if (section.isEmpty() || section.equals(before.section(PoolerSettings.KEY))) {
+            return Optional.empty();
+        }
+        if (!PoolerSettings.of(before).enabled()) {
+            section.putIfAbsent(PoolerSettings.MINIMUM_VERSION, PgBouncerVersion.OLDEST_SAFE.toString());
+        }
+        return Optional.of(section);
     }
 
     private static Map<String, Object> parameters(Map<String, Object> config, String section) {

@@ -3,6 +3,7 @@ package org.pgregent.ctl;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.ctl.client.Cluster;
@@ -19,7 +20,8 @@ import picocli.CommandLine.Parameters;
             "Run PgBouncer on every database node, show its URL, or stop it.",
             "",
             "Each pooler leads to the primary, and holds its clients during a switchover, so that they get no error. Users, TLS and pg_hba.conf are those of PostgreSQL."
-                    + " Install PgBouncer 1.21 or later on every node first. Nothing is restarted."
+                    + " Transaction pooling breaks some applications, so read pgbouncer.md."
+                    + " Install PgBouncer 1.26.2 or later on every node first. Nothing is restarted."
         },
         footer = {
             "",
@@ -44,6 +46,9 @@ final class PoolerCommand extends CtlCommand {
     @Option(names = "--port", description = "With enable: the port. Default: " + PoolerSettings.PORT + ".")
     private Optional<Integer> port = Optional.empty();
 
+    @Option(names = PoolerSettings.ACCEPT_OPTION, description = "With enable: " + Poolers.ACCEPT_HELP)
+    private boolean acceptsAdvisories;
+
     @Option(names = "--force", description = "Do not ask before disconnecting the poolers' clients.")
     private boolean force;
 
@@ -65,18 +70,17 @@ final class PoolerCommand extends CtlCommand {
                 && !terminal().confirm("This disconnects all clients of port " + now.port() + ". Continue?")) {
             throw new CtlException.Aborted();
         }
+        if (action == Action.enable && !now.enabled()) {
+            terminal().println(Poolers.WARNING);
+        }
         Map<String, Object> after = DynamicPatch.applied(
-                        new DynamicConfig(before.document()),
-                        Map.of(
-                                PoolerSettings.KEY,
-                                Map.of("enabled", action == Action.enable, "port", port.orElse(now.port()))))
+                        new DynamicConfig(before.document()), Map.of(PoolerSettings.KEY, changes(now)))
                 .document();
         List<String> errors =
                 action == Action.enable ? ChangeCheck.errors(this, cluster, before.document(), after) : List.of();
         if (!errors.isEmpty()) {
             throw new CtlException(
-                    String.join("\n", errors)
-                            + "\nNothing was changed. Correct that (on Debian, the package is pgbouncer), and repeat this command");
+                    String.join("\n", errors) + "\nNothing was changed. Correct that, and repeat this command");
         }
         if (!cluster.updateConfig(before, after)) {
             throw new CtlException("the configuration was changed meanwhile: repeat this command");
@@ -85,6 +89,17 @@ final class PoolerCommand extends CtlCommand {
         return action == Action.enable
                 ? show(Poolers.await(cluster.state(), connector().api()))
                 : 0;
+    }
+
+    /** A cluster that has the pooler keeps its minimum version, unless the operator lowers it. */
+    private Map<String, Object> changes(PoolerSettings now) {
+        Map<String, Object> changes = new TreeMap<>(Map.of("port", port.orElse(now.port())));
+        if (action == Action.disable) {
+            changes.put("enabled", false);
+        } else if (!now.enabled() || acceptsAdvisories) {
+            changes.putAll(PoolerSettings.enabling(acceptsAdvisories));
+        }
+        return changes;
     }
 
     private int show(Poolers poolers) throws CtlException {

@@ -5,13 +5,13 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.cluster.ClusterLayout;
@@ -39,7 +39,7 @@ public final class CtlFixture implements MemberApi {
     private final MemoryDcs dcs = new MemoryDcs(server);
     private final Map<String, Object> answers = new HashMap<>();
     private final Map<String, Integer> requestCounts = new HashMap<>();
-    final List<String> requests = new ArrayList<>();
+    final List<String> requests = new CopyOnWriteArrayList<>();
     public final Map<String, String> environment = new HashMap<>();
 
     /**

@@ -28,7 +28,7 @@ public final class ConfigCheckJson {
                 .forEach((name, value) -> parameters.put(name.toLowerCase(Locale.ROOT), String.valueOf(value)));
         try {
             if (wanted.enabled()) {
-                pooler.obstacle(wanted.port()).ifPresent(errors::add);
+                pooler.obstacle(wanted).ifPresent(errors::add);
             }
             if (!parameters.isEmpty()) {
                 errors.addAll(check.errors(parameters, MemoryLimit.ofThisProcess()));

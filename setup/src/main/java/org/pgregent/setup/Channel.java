@@ -21,6 +21,7 @@ import java.security.NoSuchAlgorithmException;
 import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
@@ -38,8 +39,12 @@ final class Channel implements AutoCloseable {
     /** The joining machine's first message. It is sent only after the inviter has proved that it has the pinned key. */
     record Hello(byte[] secret, Node node, byte[] publicKey) {}
 
-    /** The conditions that the joining machine must check. It replies with its {@link Resources}. */
-    record Offer(int postgresVersion, List<HostPort> mustReach) {}
+    /**
+     * The conditions that the joining machine must check. It replies with its {@link Resources}.
+     *
+     * @param pooler that section of the dynamic configuration
+     */
+    record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler) {}
 
     /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
     record Install(ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {

@@ -38,8 +38,7 @@ final class ClusterSummary {
                 .flatMap(member -> member.text("api_url").stream())
                 .map(url -> URI.create(url).getRawAuthority())
                 .collect(Collectors.joining(","));
-        String pooled =
-                "none. To add it, install PgBouncer 1.21 or later on every node, and run 'sudo regentctl pooler enable'";
+        String pooled = "none; see 'regentctl pooler --help'";
         List<String> notes = new ArrayList<>();
         if (cluster.config()
                 .filter(shared ->
@@ -50,6 +49,7 @@ final class ClusterSummary {
                     ? "not running yet; see 'sudo regentctl pooler status'"
                     : poolers.url(config);
             notes.add(Poolers.SESSION_STATE);
+            notes.add(Poolers.DEBIAN_SERVICE);
             notes.addAll(poolers.problems());
         }
         notes.add("The password of %s is in %s. Clients need a copy of %s."

@@ -253,12 +253,12 @@ final class FromBackup {
         return new PgConfig.Credentials(user.name(), Optional.of(user.verifier()), Map.of());
     }
 
-    boolean hadPooler() {
-        return PoolerSettings.of(new DynamicConfig(saved)).enabled();
+    Map<String, Object> poolerSection() {
+        return new DynamicConfig(saved).section(PoolerSettings.KEY);
     }
 
     /** Returns the lost cluster's dynamic configuration, with the sizes that suit the new machines. */
-    Map<String, Object> shared(Map<String, Object> ofNewCluster, boolean pooler) {
+    Map<String, Object> shared(Map<String, Object> ofNewCluster) {
         ofNewCluster.forEach((name, value) -> {
             if (SIZES.contains(name) || name.startsWith("archive_")) {
                 parameters.put(name, value);
@@ -267,7 +267,8 @@ final class FromBackup {
         postgresql.put("parameters", parameters);
         Map<String, Object> shared = new TreeMap<>(saved);
         shared.put("postgresql", postgresql);
-        shared.keySet().removeIf(key -> !pooler && key.equals(PoolerSettings.KEY));
+        // PoolerChoice decides about this section.
+        shared.remove(PoolerSettings.KEY);
         return shared;
     }
 

@@ -13,12 +13,14 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.ServerList;
+import org.pgregent.pg.clients.PoolerSettings;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -31,7 +33,8 @@ import picocli.CommandLine.Option;
             "The command prints a 'regent join' command for the other machines and waits for them. When all have joined, each"
                     + " writes its configuration to /etc/pgregent and starts the service pgregent. Until then nothing is changed.",
             "",
-            "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords, synchronous replication, settings for its smallest node and, if PgBouncer is installed, a pooler. The machines"
+            "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords, synchronous replication,"
+                    + " and settings for its smallest node. The machines"
                     + " must reach each other on the ports 5432, 8008, 2181, 2888 and 3888, and this one on 8007.",
             ""
         },
@@ -81,10 +84,8 @@ public final class InitCommand extends SetupCommand {
                     "With --adopt: accept that settings which seem to contain secrets become readable on port 8008.")
     private boolean publishSecrets;
 
-    @Option(
-            names = "--no-pooler",
-            description = "Do not run PgBouncer on port 6432. 'regentctl pooler enable' adds it later.")
-    private boolean noPooler;
+    @Mixin
+    private PoolerChoice pooler = new PoolerChoice();
 
     @Option(names = "--no-tune", description = "Keep PostgreSQL's defaults for memory, WAL, logging and statistics.")
     private boolean noTune;
@@ -141,7 +142,9 @@ public final class InitCommand extends SetupCommand {
                             + " and --accept-gap need it: see 'regent init --help'");
         }
         memoryBytes();
+        pooler.announce(adopt);
         if (out.isPresent()) {
+            pooler.announceVersions();
             generate(out.get());
             return;
         }
@@ -152,6 +155,8 @@ public final class InitCommand extends SetupCommand {
         }
         Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
         Node own = machine.node();
+        // The program is checked before a restore that may take hours. The port may come from the backup.
+        PoolerChoice.requireFit(own, List.of(), pooler.section(Map.of()));
         Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
         if (backup.location.isPresent()) {
             restored = Optional.of(new FromBackup(backup, local.base, scope));
@@ -197,11 +202,14 @@ public final class InitCommand extends SetupCommand {
             throws IOException, GeneralSecurityException, ConfigException, CtlException, PostgresException,
                     InterruptedException {
         Node own = machine.node();
+        restored.map(FromBackup::poolerSection).ifPresent(pooler::announceDifferenceFrom);
+        PoolerChoice.requireFit(own, List.of(own.address()), poolerSection());
         System.out.println("Creating the cluster " + settings.scope() + " with PostgreSQL " + settings.postgresVersion()
                 + "; this is " + own.name() + " (" + own.address() + ").");
         Authority ca = Authority.create(settings.scope());
         try (Invitation invitation = new Invitation(own.address(), inviting, ca, settings)) {
             try {
+                invitation.requireFitFor(new DynamicConfig(Map.of(PoolerSettings.KEY, poolerSection())));
                 List<Node> nodes = new ArrayList<>(List.of(own));
                 nodes.addAll(invitation.gather(
                         machines - 1, own.endpoints(), node -> node.requireNewIn(Node.serversOf(List.of(own)))));
@@ -216,7 +224,7 @@ public final class InitCommand extends SetupCommand {
                 machine.install(files(own, ca, settings, servers, layout));
                 machine.install(Map.of(
                         NodeFiles.BOOTSTRAP,
-                        bootstrap(settings, shared, invitation.sharedWith(Resources.of(own, layout)), layout)));
+                        bootstrap(settings, shared, invitation.sharedWith(Resources.of(layout)), layout)));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
                     // The first quorum needs every machine, so the database keeps running until all others are up.
@@ -244,6 +252,10 @@ public final class InitCommand extends SetupCommand {
         }
     }
 
+    private Map<String, Object> poolerSection() {
+        return pooler.section(restored.map(FromBackup::poolerSection).orElse(Map.of()));
+    }
+
     private Optional<Long> memoryBytes() throws SetupException {
         Optional<Long> bytes =
                 memory.flatMap(size -> Conversions.integer(size, "B")).filter(size -> size >= 256 << 20);
@@ -263,7 +275,7 @@ public final class InitCommand extends SetupCommand {
             throw new SetupException("--memory is far more than the " + (found.memory() >> 20)
                     + " MB of the smallest node: omit it. Nothing was changed");
         }
-        Map<String, Object> parameters = new Resources(bytes, found.disk(), found.statistics(), "").parameters(!noTune);
+        Map<String, Object> parameters = new Resources(bytes, found.disk(), found.statistics()).parameters(!noTune);
         if (!noTune && !adopt) {
             System.out.println(
                     bytes == 0
@@ -271,21 +283,11 @@ public final class InitCommand extends SetupCommand {
                             : "Sizing PostgreSQL for %s MB of memory: shared_buffers = %s. 'regentctl show-config' shows all settings."
                                     .formatted(bytes >> 20, parameters.get("shared_buffers")));
         }
-        // Adding rules would give access that the adopted server has not given.
-        String obstacle = adopt
-                ? "The adopted pg_hba.conf must first admit the clients from the nodes' addresses too"
-                : found.poolerObstacle();
-        if (!noPooler && !obstacle.isEmpty()) {
-            System.out.println("The cluster gets no pooler for now. " + obstacle + ".");
-        }
-        boolean pooler = !noPooler
-                && obstacle.isEmpty()
-                && restored.map(FromBackup::hadPooler).orElse(true);
         return NodeFiles.bootstrap(
                 settings,
-                restored.map(lost -> lost.shared(parameters, pooler)).orElse(adopted),
+                restored.map(lost -> lost.shared(parameters)).orElse(adopted),
                 parameters,
-                pooler,
+                poolerSection(),
                 layout.bin());
     }
 
@@ -377,7 +379,7 @@ public final class InitCommand extends SetupCommand {
                         bootstrap(
                                 settings,
                                 Map.of(),
-                                new Resources(0, 0, true, ""),
+                                new Resources(0, 0, true),
                                 local.layout(configDir, settings.postgresVersion())));
             }
             Path own = Files.createDirectory(draft.resolve(node.name()));

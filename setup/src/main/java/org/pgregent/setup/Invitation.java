@@ -158,7 +158,9 @@ final class Invitation implements AutoCloseable {
             admission.check(guest.node());
             List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
             nodes().forEach(other -> mustReach.addAll(other.endpoints()));
-            guest.channel().send(new Channel.Offer(settings.postgresVersion(), mustReach));
+            guest.channel()
+                    .send(new Channel.Offer(
+                            settings.postgresVersion(), mustReach, running.section(PoolerSettings.KEY)));
             Resources offered = guest.channel().receive(Resources.class);
             if (!guest.node().witness()) {
                 requireFit(offered, guest.node());
@@ -211,13 +213,6 @@ final class Invitation implements AutoCloseable {
     }
 
     private void requireFit(Resources offered, Node node) throws SetupException {
-        if (PoolerSettings.of(running).enabled()
-                && PoolerSettings.of(running).port() == PoolerSettings.PORT
-                && !offered.poolerObstacle().isEmpty()) {
-            throw new SetupException(
-                    offered.poolerObstacle()
-                            + ". Every node of this cluster runs a pooler: correct that (on Debian, the package is pgbouncer), and join again");
-        }
         Object buffers = new DynamicConfig(running.section("postgresql"))
                 .section("parameters")
                 .getOrDefault("shared_buffers", 0);

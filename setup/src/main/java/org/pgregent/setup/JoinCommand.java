@@ -3,6 +3,7 @@ package org.pgregent.setup;
 import java.io.IOException;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
+import java.util.List;
 import java.util.Optional;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.ctl.client.CtlException;
@@ -60,7 +61,8 @@ public final class JoinCommand extends SetupCommand {
                 Channel.Offer offer = channel.await(Channel.Offer.class);
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
-                channel.send(Resources.of(node, layout));
+                PoolerChoice.requireFit(node, List.of(node.address()), offer.pooler());
+                channel.send(Resources.of(layout));
 
                 machine.install(NodeFiles.of(node, keys.getPrivate(), channel.await(Channel.Install.class), layout));
                 channel.send(new Channel.Ready());

@@ -171,7 +171,7 @@ final class NodeFiles {
             ClusterSettings settings,
             Map<String, Object> adopted,
             Map<String, Object> parameters,
-            boolean pooler,
+            Map<String, Object> pooler,
             Path bin) {
         // A lost machine costs the ttl, plus a ZooKeeper election if it was the ZooKeeper leader, plus the promotion.
         // With a shorter ttl or a longer loop_wait, the primary's lease would not outlast that election.
@@ -185,8 +185,8 @@ final class NodeFiles {
             postgresql.put("parameters", parameters);
         }
         dcs.put("postgresql", postgresql);
-        if (pooler) {
-            dcs.put(PoolerSettings.KEY, Map.of("enabled", true));
+        if (!pooler.isEmpty()) {
+            dcs.put(PoolerSettings.KEY, pooler);
         }
         Map<String, Object> bootstrap =
                 ordered("dcs", Document.of(dcs, "").with(adopted, "").values());

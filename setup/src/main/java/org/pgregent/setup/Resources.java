@@ -2,15 +2,11 @@ package org.pgregent.setup;
 
 import java.io.IOException;
 import java.nio.file.Files;
-import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.pgregent.pg.clients.IncludedPooler;
-import org.pgregent.pg.clients.PoolerSettings;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.MemoryLimit;
@@ -20,16 +16,15 @@ import org.pgregent.pg.process.MemoryLimit;
  *
  * @param memory in bytes, or zero if it is unknown; likewise {@code disk}, the free space
  * @param statistics whether pg_stat_statements is installed
- * @param poolerObstacle why it cannot run the pooler, or an empty string
  */
-record Resources(long memory, long disk, boolean statistics, String poolerObstacle) {
+record Resources(long memory, long disk, boolean statistics) {
 
     private static final long MB = 1 << 20;
 
     /** The agent, the pooler and the operating system need about this much. */
     private static final long RESERVED_MB = 256;
 
-    static Resources of(Node node, NodeFiles.Layout layout) throws IOException, InterruptedException {
+    static Resources of(NodeFiles.Layout layout) throws IOException, InterruptedException {
         // Debian's directory, and that of a build from source.
         boolean statistics = Stream.of("lib", "lib/postgresql")
                 .anyMatch(directory ->
@@ -42,22 +37,13 @@ record Resources(long memory, long disk, boolean statistics, String poolerObstac
                 .mapToLong(limit -> Long.parseLong(limit.group(1)))
                 .reduce(MemoryLimit.ofThisProcess(), Math::min);
 
-        return new Resources(
-                memory,
-                DiskSpace.of(layout.data()).usable(),
-                statistics,
-                IncludedPooler.obstacle(Optional.empty(), List.of(node.address()), PoolerSettings.PORT)
-                        .map(why -> node.name() + ": " + why)
-                        .orElse(""));
+        return new Resources(memory, DiskSpace.of(layout.data()).usable(), statistics);
     }
 
     /** Any node can become the primary, so the settings must suit the smallest. */
     Resources sharedWith(Resources other) {
         return new Resources(
-                Math.min(memory, other.memory),
-                Math.min(disk, other.disk),
-                statistics && other.statistics,
-                poolerObstacle.isEmpty() ? other.poolerObstacle : poolerObstacle);
+                Math.min(memory, other.memory), Math.min(disk, other.disk), statistics && other.statistics);
     }
 
     /** Returns the parameters of a new cluster. docs/production.md gives the reasons. */

@@ -8,8 +8,8 @@ class ResourcesTest {
 
     @Test
     void theSettingsSuitTheSmallestNode() {
-        Resources shared = new Resources(64L << 30, 10L << 30, true, "")
-                .sharedWith(new Resources(1L << 30, 1L << 40, false, "n2: none"));
+        Resources shared =
+                new Resources(64L << 30, 10L << 30, true).sharedWith(new Resources(1L << 30, 1L << 40, false));
         assertThat(shared.parameters(true))
                 .containsEntry("shared_buffers", "192MB")
                 .containsEntry("max_wal_size", "1024MB")
@@ -17,6 +17,5 @@ class ResourcesTest {
         assertThat(shared.parameters(false))
                 .doesNotContainKeys("shared_buffers", "log_line_prefix")
                 .containsEntry("max_slot_wal_keep_size", "2560MB");
-        assertThat(shared.poolerObstacle()).isEqualTo("n2: none");
     }
 }

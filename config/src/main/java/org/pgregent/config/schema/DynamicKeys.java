@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
+import org.pgregent.pg.clients.PgBouncerVersion;
 import org.pgregent.pg.clients.PoolerSettings;
 
 /** The schema of the dynamic configuration, which is stored in the DCS. */
@@ -92,6 +93,10 @@ final class DynamicKeys {
                 flag("pooler.enabled", "run the included PgBouncer on every node; see `regentctl pooler`"),
                 key(Kind.WHOLE, "pooler.port", "port of the included PgBouncer; a change disconnects its clients")
                         .withDefault(PoolerSettings.PORT),
+                text(
+                                "pooler.minimum_version",
+                                "the oldest PgBouncer that a node starts; written by `regentctl pooler enable`")
+                        .withDefault(PgBouncerVersion.OLDEST_SUPPORTED),
                 key(
                         Kind.MAP,
                         "pooler.parameters",

@@ -22,6 +22,23 @@ public record Poolers(List<HostPort> serving, List<String> missing, List<String>
             "The pooler shares connections between transactions. Session state needs the direct URL: SET (also of a role or a tenant),\n"
                     + "LISTEN, advisory locks and temporary tables. So do superusers.";
 
+    public static final String DEBIAN_SERVICE = """
+            Debian's package starts a PgBouncer of its own. Unless you use that one, run this on every database node:
+              sudo systemctl disable --now pgbouncer""";
+
+    /** The commands print this before they enable the pooler. */
+    public static final String WARNING = """
+            Transaction pooling breaks some applications, in part without an error. Test yours; see pgbouncer.md.
+              * Go's lib/pq gets the results of other queries, unless it has binary_parameters=yes.
+              * SET, LISTEN, advisory locks and temporary tables are lost, or reach other clients.
+              * Rails migrations fail. After ADD COLUMN, a prepared SELECT * fails even for new clients.
+              * Restoring a dump, or a read-only session of psycopg2, breaks other clients.
+              * Most settings in options=-c are refused, and a client that stops reading for 10 s is disconnected.
+            """ + DEBIAN_SERVICE + "\n";
+
+    public static final String ACCEPT_HELP = "accept a PgBouncer before 1.26.2, although it has known security defects"
+            + " (SECURITY.md). Your distribution may have fixed them.";
+
     public static Poolers of(ClusterState state, MemberApi api) throws CtlException {
         String agent = state.leaderFirst().stream()
                 .findFirst()

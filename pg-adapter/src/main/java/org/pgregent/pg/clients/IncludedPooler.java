@@ -51,8 +51,9 @@ public final class IncludedPooler implements AutoCloseable {
     /**
      * @param problem why it does not serve clients
      * @param refusedLines the lines of the primary's pg_hba.conf that it cannot enforce
+     * @param state empty unless its console has answered the last check
      */
-    public record Status(int port, Optional<String> problem, List<Integer> refusedLines) {}
+    public record Status(int port, Optional<String> problem, List<Integer> refusedLines, Optional<PoolerState> state) {}
 
     /** @param limit how long a failover may take */
     private record Wanted(PoolerSettings settings, Duration limit, PostgresView postgres) {}
@@ -75,6 +76,7 @@ public final class IncludedPooler implements AutoCloseable {
     private volatile Optional<Path> program = Optional.empty();
     private volatile Optional<String> problem = Optional.of("it is starting");
     private volatile Optional<PoolerAccount.Server> server = Optional.empty();
+    private volatile Optional<PoolerState> state = Optional.empty();
     private boolean scheduled;
     private Optional<PoolerFiles.Tls> tls = Optional.empty();
     private Deadline nextLocalQuery = Deadline.in(Duration.ZERO);
@@ -122,21 +124,23 @@ public final class IncludedPooler implements AutoCloseable {
                         problem,
                         server.flatMap(PoolerAccount.Server::rules)
                                 .map(PoolerRules::refused)
-                                .orElse(List.of())));
+                                .orElse(List.of()),
+                        state));
     }
 
     public Path logFile() {
         return process.log().file();
     }
 
-    /** Returns why this node could not run the pooler on that port. Any thread may call this; it blocks. */
-    public Optional<String> obstacle(int port) throws InterruptedException {
-        boolean hasThePort = status().filter(now -> now.port() == port).isPresent();
+    /** Returns why this node could not run the pooler with these settings. Any thread may call this; it blocks. */
+    public Optional<String> obstacle(PoolerSettings settings) throws InterruptedException {
+        boolean hasThePort =
+                status().filter(now -> now.port() == settings.port()).isPresent();
         Optional<String> unfit = unfitSettings();
         return unfit.isPresent()
                 ? unfit
                 : obstacle(
-                        program, hasThePort ? List.of() : config.get().network().listen(), port);
+                        program, hasThePort ? List.of() : config.get().network().listen(), settings);
     }
 
     private Optional<String> unfitSettings() {
@@ -153,11 +157,11 @@ public final class IncludedPooler implements AutoCloseable {
     }
 
     /** Returns why this machine could not run a pooler at these addresses. */
-    public static Optional<String> obstacle(Optional<Path> program, List<String> addresses, int port)
+    public static Optional<String> obstacle(Optional<Path> program, List<String> addresses, PoolerSettings settings)
             throws InterruptedException {
         try {
-            PoolerProcess.program(program);
-            requireFree(addresses, port);
+            PoolerProcess.program(program, settings.minimumVersion());
+            requireFree(addresses, settings.port());
             return Optional.empty();
         } catch (PostgresException e) {
             return Optional.of(String.valueOf(e.getMessage()));
@@ -202,6 +206,7 @@ public final class IncludedPooler implements AutoCloseable {
 
     private void fail(String why) {
         problem = Optional.of(why);
+        state = Optional.empty();
         if (++failures == FAILURES_BEFORE_WARNING) {
             LOG.warn("The pooler does not work: {}", why);
         }
@@ -210,6 +215,7 @@ public final class IncludedPooler implements AutoCloseable {
     private void stop() throws InterruptedException {
         clients.include(Optional.empty());
         process.stop();
+        state = Optional.empty();
         server = Optional.empty();
     }
 
@@ -258,7 +264,10 @@ public final class IncludedPooler implements AutoCloseable {
         // This also shows that PgBouncer does not hang. Otherwise the script stops it, and it is started again.
         try (Connection connection = connections.to(console, true, Deadline.in(TIMEOUT));
                 Statement statement = connection.createStatement()) {
-            statement.execute(needsReload ? "RELOAD" : "SHOW VERSION");
+            if (needsReload) {
+                statement.execute("RELOAD");
+            }
+            state = Optional.of(PoolerState.read(statement, now.settings()));
             if (!primary.revokedSessions().isEmpty()
                     && !server.map(PoolerAccount.Server::revokedSessions)
                             .equals(Optional.of(primary.revokedSessions()))) {
@@ -278,7 +287,7 @@ public final class IncludedPooler implements AutoCloseable {
 
     private void start(Wanted now, Upstream leader, PoolerAccount.Server primary)
             throws PostgresException, IOException, InterruptedException {
-        Path pgbouncer = PoolerProcess.program(program);
+        Path pgbouncer = PoolerProcess.program(program, now.settings().minimumVersion());
         requireFree(config.get().network().listen(), now.settings().port());
         files.writeStartup(config.get().network().listen(), now.settings().port());
         files.writeDatabases(leader, config.get().database());

@@ -13,8 +13,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.AtomicFiles;
@@ -27,10 +25,6 @@ import org.pgregent.pg.process.ServerLog;
 final class PoolerProcess {
 
     private static final String SCRIPT = "keep-pooler.sh";
-    private static final Pattern VERSION = Pattern.compile("PgBouncer (\\d+)\\.(\\d+)");
-
-    /** Older versions cannot pool prepared statements, and before 1.19 they run auth_query in each user's database. */
-    private static final int OLDEST_MINOR = 21;
 
     private final Path directory;
     private final ServerLog log;
@@ -42,7 +36,8 @@ final class PoolerProcess {
     }
 
     /** Returns the configured or the installed PgBouncer, and throws if there is none that will do. */
-    static Path program(Optional<Path> configured) throws PostgresException, InterruptedException {
+    static Path program(Optional<Path> configured, PgBouncerVersion minimum)
+            throws PostgresException, InterruptedException {
         Path program = configured
                 .map(Stream::of)
                 .orElseGet(() -> Stream.of((System.getenv("PATH") + ":/usr/sbin").split(":"))
@@ -51,14 +46,23 @@ final class PoolerProcess {
                 .findFirst()
                 .orElseThrow(() -> new PostgresException(configured
                         .map(file -> "regent.pgbouncer names " + file + ", which is not a program")
-                        .orElse("PgBouncer is not installed")));
+                        .orElse("PgBouncer is not installed; on Debian, install the package pgbouncer")));
         Commands.Result result = Commands.runChildless(
                         List.of(program.toString(), "--version"), Deadline.in(Duration.ofSeconds(10)))
                 .orThrow();
-        Matcher version = VERSION.matcher(String.join(" ", result.lines()));
-        if (version.find() && version.group(1).equals("1") && Integer.parseInt(version.group(2)) < OLDEST_MINOR) {
+        PgBouncerVersion version = result.lines().stream()
+                .filter(line -> line.startsWith("PgBouncer "))
+                .findFirst()
+                .flatMap(PgBouncerVersion::in)
+                .orElseThrow(() -> new PostgresException("'" + program + " --version' names no version of PgBouncer"));
+        if (version.isBefore(PgBouncerVersion.OLDEST_SUPPORTED)) {
             throw new PostgresException(
-                    version.group() + " is installed, but 1." + OLDEST_MINOR + " or later is needed");
+                    "PgBouncer %s is too old: install %s or later".formatted(version, PgBouncerVersion.OLDEST_SAFE));
+        }
+        if (version.isBefore(minimum)) {
+            throw new PostgresException("it has " + version.describe() + ". Install " + minimum + " or later."
+                    + " If your package has the fixes, or you accept the risk, add " + PoolerSettings.ACCEPT_OPTION
+                    + " to 'regent init --pooler' or 'regentctl pooler enable'");
         }
         return program;
     }

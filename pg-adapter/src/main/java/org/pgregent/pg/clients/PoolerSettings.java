@@ -13,13 +13,25 @@ import org.pgregent.core.model.DynamicConfig;
 /**
  * The section {@code pooler} of the dynamic configuration.
  *
+ * @param minimumVersion the oldest PgBouncer that may be started
  * @param parameters the settings for pgbouncer.ini
  * @param errors a sentence for each value that is ignored
  */
-public record PoolerSettings(boolean enabled, int port, SortedMap<String, String> parameters, List<String> errors) {
+public record PoolerSettings(
+        boolean enabled,
+        int port,
+        PgBouncerVersion minimumVersion,
+        SortedMap<String, String> parameters,
+        List<String> errors) {
 
     public static final String KEY = "pooler";
     public static final int PORT = 6432;
+    public static final String MINIMUM_VERSION = "minimum_version";
+
+    /** The option with which an operator accepts a PgBouncer that has security advisories. */
+    public static final String ACCEPT_OPTION = "--accept-pgbouncer-advisories";
+
+    private static final String MAX_CLIENTS = "2000";
 
     /** Only sizes and timeouts may be set, because PgBouncer's other settings decide who gets in and whether it can pause. */
     public static final List<String> PARAMETERS = List.of(
@@ -34,6 +46,7 @@ public record PoolerSettings(boolean enabled, int port, SortedMap<String, String
             "query_timeout",
             "query_wait_timeout",
             "client_idle_timeout",
+            "client_login_timeout",
             "idle_transaction_timeout",
             "server_idle_timeout",
             "server_lifetime",
@@ -51,7 +64,7 @@ public record PoolerSettings(boolean enabled, int port, SortedMap<String, String
         }
         SortedMap<String, String> parameters = new TreeMap<>(Map.of(
                 "max_client_conn",
-                "2000",
+                MAX_CLIENTS,
                 "max_prepared_statements",
                 "200",
                 "server_idle_timeout",
@@ -81,7 +94,34 @@ public record PoolerSettings(boolean enabled, int port, SortedMap<String, String
                         .flatMap(Conversions::bool)
                         .orElse(false),
                 port.map(Long::intValue).orElse(PORT),
+                minimumVersion(section, errors),
                 parameters,
                 errors);
+    }
+
+    private static PgBouncerVersion minimumVersion(Map<String, Object> section, List<String> errors) {
+        Object value = section.get(MINIMUM_VERSION);
+        if (value == null) {
+            return PgBouncerVersion.OLDEST_SUPPORTED;
+        }
+        Optional<PgBouncerVersion> version = PgBouncerVersion.in(value.toString());
+        if (version.isEmpty()) {
+            errors.add("pooler.minimum_version is " + value + ", but must have three parts, such as "
+                    + PgBouncerVersion.OLDEST_SAFE);
+        }
+        return version.orElse(PgBouncerVersion.OLDEST_SAFE);
+    }
+
+    /**
+     * Returns the keys that turn the pooler on. The operator's choice is stored as a version, so that it also holds for
+     * nodes that are added later, and so that an agent that knows further advisories takes no pooler away.
+     */
+    public static Map<String, Object> enabling(boolean acceptsAdvisories) {
+        PgBouncerVersion minimum = acceptsAdvisories ? PgBouncerVersion.OLDEST_SUPPORTED : PgBouncerVersion.OLDEST_SAFE;
+        return Map.of("enabled", true, MINIMUM_VERSION, minimum.toString());
+    }
+
+    int maxClients() {
+        return Integer.parseInt(parameters.getOrDefault("max_client_conn", MAX_CLIENTS));
     }
 }

@@ -75,7 +75,7 @@ class PoolerLoginsIT {
         clients = server.postgres.clients(() -> {});
         pooler = server.postgres.includedPooler(clients);
         pooler.use(Optional.of(TestedPostgres.tool("pgbouncer")));
-        runCycle(Map.of());
+        runCycle(PgBouncerVersion.OLDEST_SUPPORTED);
     }
 
     @AfterEach
@@ -86,9 +86,9 @@ class PoolerLoginsIT {
                 .noneMatch(thread -> thread.getName().equals("included-pooler")));
     }
 
-    private void runCycle(Map<String, Object> parameters) {
-        DynamicConfig dynamic =
-                new DynamicConfig(Map.of("pooler", Map.of("enabled", true, "port", port, "parameters", parameters)));
+    private void runCycle(PgBouncerVersion minimum) {
+        DynamicConfig dynamic = new DynamicConfig(
+                Map.of("pooler", Map.of("enabled", true, "port", port, "minimum_version", minimum.toString())));
         pooler.update(dynamic, Settings.from(dynamic, Settings.CONTRACT_SHORTEST_TTL), server.view());
     }
 
@@ -204,5 +204,17 @@ class PoolerLoginsIT {
         leadToServer(Optional.empty());
         awaitServing();
         assertWorks("app");
+    }
+
+    @Test
+    void aVersionBelowTheMinimumIsNotStarted() throws Exception {
+        PgBouncerVersion installed = status().state().orElseThrow().version();
+        PgBouncerVersion next = new PgBouncerVersion(installed.major(), installed.minor(), installed.patch() + 1);
+        runCycle(next);
+        process().stop();
+        await("the version is refused", () -> status().problem().orElse("").contains("Install " + next));
+        assertThat(process().isRunning()).isFalse();
+        runCycle(installed);
+        awaitServing();
     }
 }

@@ -214,6 +214,7 @@ public final class NodeChecks {
                                             "The pooler of %s does not work: %s".formatted(name, why),
                                             "Remove that cause, or read 'regentctl logs %s --pooler'".formatted(name))),
                             () -> report.details().put(NodeReport.POOLER_PORT, status.port()));
+            status.state().ifPresent(state -> report.findings().addAll(PoolerChecks.of(name, state)));
             if (!status.refusedLines().isEmpty()) {
                 report.findings()
                         .add(Finding.notice(

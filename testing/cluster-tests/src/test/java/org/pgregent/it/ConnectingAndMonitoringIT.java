@@ -102,7 +102,7 @@ class ConnectingAndMonitoringIT {
                     "SELECT name FROM pg_settings WHERE pending_restart",
                     "listen_addresses");
         }
-        primary().run(connecting("--rolling") + connecting("pooler enable"));
+        primary().run(connecting("--rolling") + connecting("pooler enable").strip() + " " + InitFiles.ANY_PGBOUNCER);
         app.run(connecting("examples/haproxy")
                 + connecting("pgpool.conf")
                 + new DocPage("monitoring.md", root).block("check config"));

@@ -178,7 +178,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             machines.add(new Machine(host));
         }
         if (initialized) {
-            create(15, "--no-pooler");
+            create(15, "");
         }
     }
 

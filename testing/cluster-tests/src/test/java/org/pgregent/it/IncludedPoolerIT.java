@@ -3,6 +3,7 @@ package org.pgregent.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
+import java.net.Socket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -38,11 +39,12 @@ class IncludedPoolerIT {
 
     @BeforeAll
     void start() throws Exception {
-        machines = new InitMachines("pool", "--no-pooler");
+        machines = new InitMachines("pool");
         harness = machines.harness;
-        assertThat(machines.ctl(harness.leader(), "pooler enable --port 8008"))
+        assertThat(machines.ctl(harness.leader(), "pooler status")).contains("not enabled");
+        assertThat(machines.ctl(harness.leader(), "pooler enable --port 8008 " + InitFiles.ANY_PGBOUNCER))
                 .contains("cannot listen on", "Nothing was changed");
-        assertThat(machines.ctl(harness.leader(), "pooler enable"))
+        assertThat(machines.ctl(harness.leader(), "pooler enable " + InitFiles.ANY_PGBOUNCER))
                 .contains("All poolers lead to the primary", ":6432/postgres?", "Session state");
         harness.startWriters();
     }
@@ -184,6 +186,28 @@ class IncludedPoolerIT {
                 machines.awaitOk();
             }
         });
+    }
+
+    @Test
+    void healthReportsAPoolerThatSilentConnectionsHaveFilled() throws Exception {
+        machines.ctl(
+                primary,
+                "edit-config --force -s pooler.parameters.max_client_conn=5 -s pooler.parameters.client_login_timeout=600");
+        List<Socket> silent = new ArrayList<>();
+        try {
+            while (silent.size() < 5) {
+                silent.add(new Socket(standby.host().address(), 6432));
+            }
+            await(List.of(standby), "", "no more connections");
+            Headline.await(harness, primary, 1, "DEGRADED: .*The pooler of " + standby.name() + " is full.* 5 of .*");
+            machines.ctl(primary, "edit-config --force -s pooler.parameters.client_login_timeout=5");
+            await(List.of(standby), "", "writes on");
+        } finally {
+            for (Socket socket : silent) {
+                socket.close();
+            }
+            machines.ctl(primary, "edit-config --force -s pooler.parameters=null");
+        }
     }
 
     @Test

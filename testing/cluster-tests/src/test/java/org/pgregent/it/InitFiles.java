@@ -28,6 +28,9 @@ import org.pgregent.launcher.demo.DemoNode;
  */
 public final class InitFiles {
 
+    /** The tests use the PgBouncer of Debian testing, whichever version that is. */
+    public static final String ANY_PGBOUNCER = "--accept-pgbouncer-advisories";
+
     private static final String CONFIG_DIR = "/config-dir";
 
     private InitFiles() {}
@@ -42,11 +45,6 @@ public final class InitFiles {
                 .mapToObj(number -> new DemoNode.Host(network + number, List.of()))
                 .toList();
         return cluster(name, hosts);
-    }
-
-    /** The cluster has no pooler, because that of Debian 12 is too old, and is tuned for little memory. */
-    static ClusterHarness cluster(String name, List<DemoNode.Host> hosts) throws Exception {
-        return cluster(name, hosts, "--no-pooler");
     }
 
     /** Creates a cluster that uses the PgBouncer of Debian testing. */
@@ -73,7 +71,8 @@ public final class InitFiles {
         return directory + "/pgbouncer";
     }
 
-    private static ClusterHarness cluster(String name, List<DemoNode.Host> hosts, String... options) throws Exception {
+    /** The cluster is tuned for little memory. */
+    static ClusterHarness cluster(String name, List<DemoNode.Host> hosts, String... options) throws Exception {
         int port = FreePorts.take();
         List<Integer> ports = hosts.stream()
                 .flatMap(host -> Stream.of(port, 8008, 2888, 3888, 2181))

@@ -34,7 +34,7 @@ class MajorUpgradeIT {
 
     private void create() throws Exception {
         installPrograms();
-        cluster.create(15, "");
+        cluster.create(15, "--pooler " + InitFiles.ANY_PGBOUNCER);
         cluster.node(1).sql("""
                 CREATE USER app PASSWORD 'secret'; CREATE DATABASE app OWNER app;
                 CREATE TABLESPACE space OWNER app LOCATION '/var/lib/postgresql/space';

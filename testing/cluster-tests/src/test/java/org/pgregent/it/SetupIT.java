@@ -520,6 +520,34 @@ class SetupIT {
         }
     }
 
+    @Test
+    void thePoolerNeedsASafePgBouncerOnEveryDatabaseNodeOrTheOperatorsConsent() throws Exception {
+        Machine n1 = new Machine();
+        Machine n2 = new Machine();
+        installPgBouncer("1.26.1");
+        assertThat(n1.regent("", "init", "--pooler").exitsWith(1))
+                .containsSubsequence("lib/pq", "disable --now pgbouncer", "CVE-2026-145683", InitFiles.ANY_PGBOUNCER);
+
+        installPgBouncer("1.26.2");
+        SetupProcess strict = n1.regent("", "init", "--pooler");
+        String token = strict.token();
+        installPgBouncer("1.24.1");
+        assertThat(n2.join(token).exitsWith(1)).contains("n2 cannot run", "CVE-2026-19888", "Nothing was changed");
+        SetupProcess witness = n2.join(token, "--witness");
+        witness.awaitOutput("1 of 2");
+        strict.process().destroy();
+        strict.process().waitFor();
+        witness.exitsWith(1);
+
+        n2.join(n1.regent("", "init", "--pooler", InitFiles.ANY_PGBOUNCER).token())
+                .awaitOutput("1 of 2");
+    }
+
+    private void installPgBouncer(String version) throws Exception {
+        Path program = Files.writeString(root.resolve("pgbouncer"), "#!/bin/sh\necho PgBouncer " + version + "\n");
+        ClusterHarness.run("chmod", "755", program.toString());
+    }
+
     private static String changed(String token, int index) {
         return token.substring(0, index) + (token.charAt(index) == 'A' ? 'B' : 'A') + token.substring(index + 1);
     }

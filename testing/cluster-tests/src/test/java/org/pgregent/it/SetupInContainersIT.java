@@ -206,7 +206,7 @@ class SetupInContainersIT {
             boot(name);
         }
         on("n3", "systemctl set-property pgregent MemoryMax=2G").succeeds();
-        SetupProcess init = on("n1", printed("--nodes"));
+        SetupProcess init = on("n1", printed("--nodes") + " --pooler " + InitFiles.ANY_PGBOUNCER);
         on("n2", "regent join " + init.token());
         on("n3", "regent join " + init.token());
         assertThat(init.succeeds()).contains("for 2048 MB of memory", "Session state");

@@ -8,6 +8,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import org.pgregent.it.ClusterHarness;
+import org.pgregent.it.InitFiles;
 import org.pgregent.it.InitMachines;
 import org.pgregent.it.Pooler;
 import org.pgregent.launcher.demo.DemoNode;
@@ -21,7 +22,7 @@ final class InitBenchmark {
 
     public static void main(String[] arguments) throws Exception {
         int rounds = Integer.parseInt(arguments[0]);
-        try (InitMachines machines = new InitMachines("init-benchmark")) {
+        try (InitMachines machines = new InitMachines("init-benchmark", "--pooler", InitFiles.ANY_PGBOUNCER)) {
             for (int round = 0; round < 2 * rounds; round++) {
                 DemoNode primary = machines.awaitOk();
                 time("`regentctl list`", () -> assertThat(machines.ctl(primary, "list"))

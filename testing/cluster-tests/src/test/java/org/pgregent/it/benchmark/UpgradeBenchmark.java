@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.time.Instant;
 import org.pgregent.it.ClusterHarness;
 import org.pgregent.it.GenerationOnEveryDcsIT;
+import org.pgregent.it.InitFiles;
 import org.pgregent.it.InitMachines;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -18,7 +19,7 @@ final class UpgradeBenchmark {
         String template = GenerationOnEveryDcsIT.install(18).replace("18", "{major_version}");
         for (String argument : arguments) {
             String[] size = argument.split(":", 2);
-            try (InitMachines machines = new InitMachines("upgrade-benchmark")) {
+            try (InitMachines machines = new InitMachines("upgrade-benchmark", "--pooler", InitFiles.ANY_PGBOUNCER)) {
                 ClusterHarness harness = machines.harness;
                 for (DemoNode node : harness.nodes()) {
                     harness.edit(node, config -> {

@@ -1,0 +1,100 @@
+package org.pgregent.setup;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.ctl.client.Poolers;
+import org.pgregent.pg.clients.IncludedPooler;
+import org.pgregent.pg.clients.PgBouncerVersion;
+import org.pgregent.pg.clients.PoolerSettings;
+import picocli.CommandLine.Option;
+
+/** The options of {@code regent init} that decide whether the cluster runs the included pooler. */
+final class PoolerChoice {
+
+    @Option(
+            names = "--pooler",
+            description = "Run PgBouncer on port 6432 of every database node. Transaction pooling breaks some"
+                    + " applications, so read pgbouncer.md first.")
+    private boolean wanted;
+
+    @Option(names = PoolerSettings.ACCEPT_OPTION, description = "With --pooler: " + Poolers.ACCEPT_HELP)
+    private boolean acceptsAdvisories;
+
+    /** Scripts from the time when the pooler was the default still pass this option. */
+    @Option(names = "--no-pooler", hidden = true)
+    private boolean declined;
+
+    /** Checks the options, and says what a pooler breaks if one is wanted. */
+    void announce(boolean adopts) throws SetupException {
+        if (!wanted) {
+            if (acceptsAdvisories) {
+                throw new SetupException(PoolerSettings.ACCEPT_OPTION + " needs --pooler");
+            }
+            return;
+        }
+        if (declined) {
+            throw new SetupException("--pooler excludes --no-pooler");
+        }
+        if (adopts) {
+            // Adding rules would give access that the adopted server has not given.
+            throw new SetupException("--pooler excludes --adopt, because the adopted pg_hba.conf must first admit the"
+                    + " clients from the nodes' addresses too: run 'regentctl pooler enable' after that");
+        }
+        System.out.println(Poolers.WARNING);
+    }
+
+    /** Says which versions the agents will run, for machines that this command cannot check. */
+    void announceVersions() {
+        if (!wanted) {
+            return;
+        }
+        String rule = acceptsAdvisories
+                ? "The agents will run any version, even "
+                : "Without %s, the agents will start only version %s or later. That option admits even "
+                        .formatted(PoolerSettings.ACCEPT_OPTION, PgBouncerVersion.OLDEST_SAFE);
+        System.out.println(rule + PgBouncerVersion.OLDEST_SUPPORTED.describe() + ".\n");
+    }
+
+    /**
+     * Returns the section {@code pooler} for the new cluster.
+     *
+     * @param saved that section of a backup. Its port and parameters are kept, but only the options enable a pooler
+     */
+    Map<String, Object> section(Map<String, Object> saved) {
+        Map<String, Object> section = new TreeMap<>(saved);
+        section.remove("enabled");
+        section.remove(PoolerSettings.MINIMUM_VERSION);
+        if (wanted) {
+            section.putAll(PoolerSettings.enabling(acceptsAdvisories));
+        }
+        return section;
+    }
+
+    /** Tells the operator if the lost cluster's clients will miss their pooler. */
+    void announceDifferenceFrom(Map<String, Object> saved) {
+        if (!wanted && settings(saved).enabled()) {
+            System.out.println("The lost cluster had a pooler, but this one gets none without --pooler."
+                    + " To add it afterwards, run 'regentctl pooler enable'.");
+        }
+    }
+
+    /** Throws if the section enables a pooler that this machine cannot run at these addresses. */
+    static void requireFit(Node node, List<String> addresses, Map<String, Object> section)
+            throws SetupException, InterruptedException {
+        PoolerSettings settings = settings(section);
+        if (node.witness() || !settings.enabled()) {
+            return;
+        }
+        Optional<String> obstacle = IncludedPooler.obstacle(Optional.empty(), addresses, settings);
+        if (obstacle.isPresent()) {
+            throw new SetupException(node.name() + " cannot run the cluster's pooler: " + obstacle.get());
+        }
+    }
+
+    private static PoolerSettings settings(Map<String, Object> section) {
+        return PoolerSettings.of(new DynamicConfig(Map.of(PoolerSettings.KEY, section)));
+    }
+}
