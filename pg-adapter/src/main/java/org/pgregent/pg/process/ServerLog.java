@@ -33,9 +33,16 @@ public final class ServerLog {
 
     private static final Pattern FAILURE = Pattern.compile("\\b(FATAL|PANIC):  ");
 
-    /** A shell command that PostgreSQL quotes when it fails. It may contain a password. */
+    /**
+     * A shell command that PostgreSQL quotes when it fails. It may contain a password.
+     *
+     * <p>Clients can put any text into the log, so matching must take linear time. With DOTALL, the first attempt that
+     * begins also succeeds. A word boundary is avoided, because it scans back over all combining marks.
+     */
     private static final Pattern COMMAND = Pattern.compile(
-            "(\\w_command \").*?(\"[^\"]*)?$|(command was: |_command\" changed to |(?i:\\bpassword(?: e?'|=))).*");
+            "(\\w_command \").*?(\"[^\"]*+)?\\z"
+                    + "|(command was: |_command\" changed to |(?i:(?<!\\w)password(?: e?'|=))).*",
+            Pattern.DOTALL);
 
     /** The statements of clients, and their further lines. */
     private static final Pattern STATEMENT =

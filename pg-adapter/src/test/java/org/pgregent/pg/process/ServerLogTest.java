@@ -9,6 +9,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 class ServerLogTest {
@@ -69,5 +70,20 @@ class ServerLogTest {
         Path file = Files.writeString(dataDir.resolve("postmaster.log"), "FATAL:  new\n");
 
         assertThat(new ServerLog(file, dataDir).tail()).startsWith("FATAL:  new");
+    }
+
+    /** A client can put such texts into an error message. With quadratic matching, each takes many minutes. */
+    @Test
+    @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void aHostileLineIsMaskedInLinearTime() {
+        assertThat(ServerLog.masked("x_command \"".repeat(100_000) + "\u0085\"x"))
+                .isEqualTo("x_command \"***\"x");
+        assertThat(ServerLog.masked("\u0301".repeat(1_000_000) + " password=s3cret"))
+                .endsWith("password=***");
+    }
+
+    @Test
+    void aUnicodeLineSeparatorDoesNotEndTheMask() {
+        assertThat(ServerLog.masked("PASSWORD 'a\u0085s3cret'")).isEqualTo("PASSWORD '***");
     }
 }
