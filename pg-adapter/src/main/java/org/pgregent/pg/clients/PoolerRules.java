@@ -5,7 +5,6 @@ import java.util.List;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * The primary's pg_hba.conf, translated for PgBouncer. PostgreSQL sees only the pooler's address, and PgBouncer skips the
@@ -29,8 +28,14 @@ record PoolerRules(String text, List<Integer> refused) {
     /** The pooler needs the password even for "trust", because it logs in to PostgreSQL from another address. */
     private static final Set<String> BY_PASSWORD = Set.of(SCRAM, "md5", "password", "trust");
 
-    /** Other names are patterns or keywords that PgBouncer lacks, or depend on quoting or on the encoding. */
-    private static final Pattern NAME = Pattern.compile("(?!samerole$|samegroup$)\\w[\\w .@$-]{0,62}");
+    /** Other names are patterns or groups, depend on the encoding, or do not fit on a line. */
+    private static final Pattern USER = Pattern.compile("(?![/+])[ -~]{1,63}");
+
+    /** PgBouncer lacks these two keywords. */
+    private static final Pattern DATABASE = Pattern.compile("(?!samerole$|samegroup$|/)[ -~]{1,63}");
+
+    /** Stands for roles that cannot be named. If their line does not admit them, credentials() in pooler.sql refuses them. */
+    private static final String UNNAMEABLE_ROLES = "+";
 
     private static final Pattern NETWORK = Pattern.compile("[0-9a-f.:]+ [0-9a-f.:]+");
 
@@ -52,16 +57,21 @@ record PoolerRules(String text, List<Integer> refused) {
             boolean isNetwork = NETWORK.matcher(rule.network()).matches();
             boolean knowsAddress = isNetwork || rule.network().equals("all");
             boolean exact = knowsAddress
-                    && Stream.concat(databases.stream(), rule.users().stream()).allMatch(NAME.asMatchPredicate());
+                    && databases.stream().allMatch(DATABASE.asMatchPredicate())
+                    && rule.users().stream().allMatch(USER.asMatchPredicate());
             if (!exact || !admits && !rule.method().equals("reject")) {
                 refused.add(rule.line());
             }
             // The clients that this line no longer matches must not get a weaker method from a later one.
             needsScram |= !exact && rule.method().equals(SCRAM);
             String method = !admits ? "reject" : needsScram || rule.method().equals(SCRAM) ? SCRAM : "md5";
-            String inDatabases = field(databases, Set.of("all", "sameuser"), admits);
-            String users = field(rule.users(), Set.of("all"), admits);
-            if (admits && (!knowsAddress || inDatabases.isEmpty() || users.isEmpty())) {
+            String inDatabases = field(databases, DATABASE, Set.of("all", "sameuser"), admits);
+            List<String> named = rule.users().stream()
+                    .filter(name -> !name.equals(UNNAMEABLE_ROLES))
+                    .toList();
+            String users = field(named, USER, Set.of("all"), admits);
+            boolean matchesNobody = inDatabases.isEmpty() || users.isEmpty();
+            if (matchesNobody || (admits && !knowsAddress)) {
                 continue;
             }
             for (String network : isNetwork ? List.of(rule.network()) : List.of("0.0.0.0/0", "::/0")) {
@@ -73,12 +83,12 @@ record PoolerRules(String text, List<Integer> refused) {
     }
 
     /** A name that cannot be translated matches nobody in a line that admits, and everybody in one that rejects. */
-    private static String field(List<String> names, Set<String> keywords, boolean admits) {
-        return !admits && !names.stream().allMatch(NAME.asMatchPredicate())
+    private static String field(List<String> names, Pattern translatable, Set<String> keywords, boolean admits) {
+        return !admits && !names.stream().allMatch(translatable.asMatchPredicate())
                 ? "all"
                 : names.stream()
-                        .filter(NAME.asMatchPredicate())
-                        .map(name -> keywords.contains(name) ? name : '"' + name + '"')
+                        .filter(translatable.asMatchPredicate())
+                        .map(name -> keywords.contains(name) ? name : '"' + name.replace("\"", "\"\"") + '"')
                         .collect(Collectors.joining(","));
     }
 }
