@@ -83,6 +83,11 @@ public final class IncludedPooler implements AutoCloseable {
     private Optional<Upstream> lastLeader = Optional.empty();
     private int failures;
 
+    /** The postmaster that this agent has last seen as the local primary. */
+    private Optional<String> lastPrimary = Optional.empty();
+
+    private boolean needsInstall;
+
     /** An earlier agent may have written a file and died before the reload. */
     private boolean needsReload = true;
 
@@ -226,6 +231,7 @@ public final class IncludedPooler implements AutoCloseable {
         Optional<PoolerConfig> entry =
                 Optional.of(new PoolerConfig(console, Optional.empty(), Optional.of(files.databases())));
         clients.include(entry.filter(any -> process.isRunning()));
+        prepareNewPrimary(now.postgres());
         Optional<PoolerPlan> plan = clients.plan();
         if (plan.flatMap(PoolerPlan::drain).isPresent() && server.isPresent()) {
             // The clients wait on purpose, and the drain has its own time limit.
@@ -312,6 +318,20 @@ public final class IncludedPooler implements AutoCloseable {
         }
     }
 
+    /**
+     * The data of a new primary may have the functions of an earlier agent or, after a restore, none. This does not wait
+     * for the end of a drain, because the clients that it holds would then be refused.
+     */
+    private void prepareNewPrimary(PostgresView postgres) throws InterruptedException {
+        boolean isNew = postgres.isPrimary() && !postgres.postmasterId().equals(lastPrimary);
+        if (isNew && unfitSettings().isEmpty()) {
+            lastPrimary = postgres.postmasterId();
+            needsInstall = true;
+            nextLocalQuery = Deadline.in(Duration.ZERO);
+            queryLocalServer(postgres);
+        }
+    }
+
     /** A failure is only logged, because the pooler must also work while this node's own server does not. */
     private void queryLocalServer(PostgresView postgres) throws InterruptedException {
         if (postgres.probe() != PostgresView.Probe.ANSWERED
@@ -332,8 +352,9 @@ public final class IncludedPooler implements AutoCloseable {
                             row.getString(5)));
                 }
             });
-            if (postgres.isPrimary() && problem.isPresent()) {
+            if (postgres.isPrimary() && (needsInstall || problem.isPresent())) {
                 account.install();
+                needsInstall = false;
             }
         } catch (PostgresException e) {
             LOG.warn("Cannot prepare the pooler: {}", e.getMessage());

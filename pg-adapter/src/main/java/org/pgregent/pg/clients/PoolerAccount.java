@@ -1,6 +1,5 @@
 package org.pgregent.pg.clients;
 
-import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.ResultSet;
 import java.sql.SQLException;
@@ -18,7 +17,6 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
-import org.postgresql.util.PasswordUtil;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,7 +27,6 @@ final class PoolerAccount implements AutoCloseable {
 
     static final String ROLE = "pgregent_pooler";
 
-    private static final String SALT = ROLE + "0";
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     /** @param role "primary" or "standby"
@@ -53,22 +50,12 @@ final class PoolerAccount implements AutoCloseable {
         this.connections = connections;
     }
 
-    /** The password is derived from one that all nodes have. It thus needs no storage, and a rotation replaces it too. */
     String password() throws PostgresException {
-        String secret = connections
-                .users()
-                .superuser()
-                .password()
-                .or(connections.users().replication()::password)
-                .filter(given -> !given.isEmpty())
+        String secret = PoolerPassword.secret(connections.users())
                 .orElseThrow(() -> new PostgresException(
                         "postgresql.authentication has no password, from which the pooler's is derived"));
         if (!secret.equals(derived.getKey())) {
-            // Many iterations make it hard to guess the secret from the result.
-            String verifier =
-                    PasswordUtil.encodeScramSha256(secret.toCharArray(), 50_000, SALT.getBytes(StandardCharsets.UTF_8));
-            derived = Map.entry(
-                    secret, verifier.substring(verifier.lastIndexOf(':') + 1).replaceAll("\\W", ""));
+            derived = Map.entry(secret, PoolerPassword.derive(secret));
         }
         return derived.getValue();
     }
@@ -76,9 +63,7 @@ final class PoolerAccount implements AutoCloseable {
     /** Creates the role and its functions on the local primary, unless they are up to date. */
     void install() throws PostgresException, InterruptedException {
         String functions = PoolerProcess.resource("pooler.sql");
-        // With a fixed salt, the stored verifier shows whether the password is the current one.
-        String verifier =
-                PasswordUtil.encodeScramSha256(password().toCharArray(), 4096, SALT.getBytes(StandardCharsets.UTF_8));
+        String verifier = PoolerPassword.verifier(password());
         String version = "Maintained by pgregent, version " + Integer.toHexString(functions.hashCode());
         sql.runLong("creating the role " + ROLE, Deadline.in(TIMEOUT.multipliedBy(2)), statement -> {
             String installed = LocalSql.text(statement, """

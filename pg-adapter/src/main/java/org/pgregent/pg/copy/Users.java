@@ -9,6 +9,7 @@ import java.util.Optional;
 import java.util.UUID;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.clients.PoolerPassword;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgPass;
@@ -126,6 +127,7 @@ public final class Users {
                 setAside(users.replication(), "(rolreplication OR rolsuper)"),
                 user(users.superuser(), "LOGIN SUPERUSER")));
         statements.addAll(otherUsers(users));
+        statements.add(PoolerPassword.afterRestore(users));
         return statements;
     }
 

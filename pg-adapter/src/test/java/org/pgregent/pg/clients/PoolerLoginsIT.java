@@ -23,11 +23,14 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.PoolerPlan;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Settings;
+import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.sql.LocalSql;
 
 /** Attacks the included pooler in front of one PostgreSQL server. */
@@ -38,7 +41,9 @@ import org.pgregent.pg.sql.LocalSql;
 class PoolerLoginsIT {
 
     private static final List<String> RULES = List.of(
-            "host all +banned all reject", "host replication all all scram-sha-256", "host all all all scram-sha-256");
+            "host all +banned,bärbel all reject",
+            "host replication all all scram-sha-256",
+            "host all all all scram-sha-256");
 
     private PgFixture server;
     private Path files;
@@ -216,5 +221,58 @@ class PoolerLoginsIT {
         assertThat(process().isRunning()).isFalse();
         runCycle(installed);
         awaitServing();
+    }
+
+    @Test
+    void anUnusualNameInARejectedGroupBarsOnlyThatRole() throws Exception {
+        List<String> names =
+                List.of("o'brien", "a\",b #\\", "@file", "+plus", "/slash", "all", "samerole", "müller", "two\nlines");
+        StringBuilder roles = new StringBuilder("""
+                CREATE ROLE banned; CREATE USER plain PASSWORD 'secret' IN ROLE banned;
+                CREATE USER "bärbel" PASSWORD 'secret'; CREATE USER "jörg" PASSWORD 'secret';
+                CREATE USER "o'neil" PASSWORD 'secret';""");
+        for (String name : names) {
+            roles.append("CREATE USER \"" + name.replace("\"", "\"\"") + "\" PASSWORD 'secret' IN ROLE banned;");
+        }
+        server.sql(roles.toString());
+        await("the pooler has the new rules", () -> !authenticates("plain", "secret"));
+
+        for (String name : List.of("app", "o'neil", "jörg")) {
+            assertWorks(name);
+        }
+        for (String name : names) {
+            assertRefused(name);
+        }
+        assertRefused("bärbel");
+    }
+
+    @Test
+    void restoredDataHasThePresentPasswordBeforeAnyAgentSeesIt() throws Exception {
+        String query = "SELECT rolpassword FROM pg_authid WHERE rolname = 'pgregent_pooler'";
+        String present = server.query(query);
+        stopAgent();
+        server.sql("ALTER ROLE pgregent_pooler PASSWORD 'before the rotation'");
+        server.sql(String.join(";", Users.afterRestore(server.config.authentication())));
+        String restored = server.query(query);
+        startServing();
+        assertThat(restored).isEqualTo(present);
+    }
+
+    @Test
+    void aNewPrimaryGetsTheCurrentFunctionsWhileTheClientsStillWait() throws Exception {
+        leadToServer(Optional.of("drain"));
+        await(
+                "the pooler has paused",
+                () -> clients.poolers().orElseThrow().drainedFor().isPresent());
+        server.sql("COMMENT ON SCHEMA pgregent_pooler IS 'outdated'");
+        server.postgres.stop(StopMode.FAST, PgFixture.LONG);
+        server.postgres.startPrimary(PostgresSettings.NONE, PgFixture.LONG);
+        await("the functions are replaced", () -> {
+            runCycle(PgBouncerVersion.OLDEST_SUPPORTED);
+            return server.query("SELECT obj_description('pgregent_pooler'::regnamespace, 'pg_namespace')")
+                    .startsWith("Maintained");
+        });
+        leadToServer(Optional.empty());
+        assertWorks("app");
     }
 }
