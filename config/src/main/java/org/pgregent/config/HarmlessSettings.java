@@ -21,7 +21,7 @@ public final class HarmlessSettings {
             Pattern.compile("ttl|loop_wait|retry_timeout|pause|failsafe_mode|check_timeline"
                     + "|synchronous_(mode|mode_strict|node_count)|manage_synchronized_standby_slots|member_slots_ttl|ignore_slots"
                     + "|(primary|master)_(start|stop)_timeout|primary_race_backoff|maximum_lag_on_(failover|syncnode)"
-                    + "|max_timelines_history");
+                    + "|max_timelines_history|synchronous_cross_site");
 
     private static final Pattern POSTGRESQL = Pattern.compile(
             "use_slots|use_pg_rewind|pg_ctl_timeout|remove_data_directory_on_(rewind_failure|diverged_timelines)");

@@ -11,6 +11,7 @@ import org.pgregent.config.schema.Document;
 import org.pgregent.config.schema.Problem;
 import org.pgregent.config.schema.SchemaCheck;
 import org.pgregent.config.schema.Section;
+import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.pg.WatchdogConfig;
@@ -70,7 +71,9 @@ public final class MigrationCheck {
         if (watchdog.mode() == WatchdogConfig.Mode.REQUIRED) {
             watchdog.timingProblem(settings).ifPresent(obstacles::add);
         }
+        CrossSite.unsupportedIn(config).map(CrossSite::problemAndRemedy).ifPresent(obstacles::add);
         hints.addAll(settings.warnings());
+        hints.removeAll(obstacles);
         SchemaCheck.ignoredInDynamic(document).forEach(problem -> hints.add(problem.line()));
     }
 

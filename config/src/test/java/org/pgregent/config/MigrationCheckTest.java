@@ -44,6 +44,16 @@ class MigrationCheckTest {
     }
 
     @Test
+    void synchronousCrossSiteBlocksUnlessItIsAny() throws ConfigException {
+        MigrationCheck check = check(Map.of());
+        check.found(Map.of("synchronous_cross_site", "any"));
+        assertThat(check.obstacles()).isEmpty();
+        check.found(Map.of("synchronous_cross_site", "remote_only"));
+        assertThat(check.obstacles()).singleElement().asString().contains("synchronous_cross_site is 'remote_only'");
+        assertThat(check.hints()).isEmpty();
+    }
+
+    @Test
     void theOwnerOfTheDataDirectoryMustBeAbleToCreateTheStateDirectory(@TempDir Path data) throws Exception {
         if (Files.getOwner(data).getName().equals("root")) {
             Files.setAttribute(data, "unix:uid", 65534);

@@ -10,6 +10,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
@@ -100,6 +101,12 @@ final class EditConfigCommand extends CtlCommand {
         }
         Settings.rejectionReason(new DynamicConfig(after)).ifPresent(why -> terminal()
                 .printError("Warning: the agents keep their previous timers and postgresql section, because " + why));
+        Optional<CrossSite> unsupported =
+                CrossSite.introducedBy(new DynamicConfig(before.document()), new DynamicConfig(after));
+        if (unsupported.isPresent()) {
+            throw new CtlException(unsupported.get().problemAndRemedy() + "\nNothing was changed"
+                    + (edited ? ". " + saved(next) : ""));
+        }
         List<String> errors = noCheck ? List.of() : ChangeCheck.errors(this, cluster, before.document(), after);
         if (!errors.isEmpty()) {
             throw new CtlException(String.join("\n", errors) + "\nNothing was changed. "

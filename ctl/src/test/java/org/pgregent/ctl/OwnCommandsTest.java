@@ -27,6 +27,19 @@ class OwnCommandsTest {
     }
 
     @Test
+    void editConfigRefusesToSetSynchronousCrossSiteButOtherChangesRemainPossible() throws Exception {
+        CtlFixture fixture = new CtlFixture("01-three-nodes", Map.of("config", "{\"synchronous_cross_site\": \"x\"}"));
+        assertThat(fixture.run("", "edit-config", "--force", "-s", "synchronous_cross_site=remote_only")
+                        .stderr())
+                .contains("synchronous_cross_site is 'remote_only'", "Nothing was changed");
+        assertThat(fixture.keys().toString()).doesNotContain("remote_only");
+        for (String change : List.of("ttl=40", "synchronous_cross_site=any")) {
+            assertThat(fixture.run("", "edit-config", "--force", "-s", change).stdout())
+                    .contains("Configuration changed");
+        }
+    }
+
+    @Test
     void explainsInSentences() throws Exception {
         CtlFixture fixture = newFixture();
         fixture.answers(Map.of(

@@ -8,6 +8,7 @@ import java.util.function.Supplier;
 import org.pgregent.config.HarmlessSettings;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.core.model.Settings;
@@ -90,11 +91,15 @@ public final class ConfigApi {
         return Reply.json(200, document);
     }
 
-    /** Without authentication, every local account can send the request, so only harmless settings may change. */
     private static Optional<Reply> refusal(
             Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean authenticated) {
         Map<String, Object> former =
                 before.map(config -> config.value().document()).orElse(Map.of());
+        Optional<CrossSite> unsupported = CrossSite.introducedBy(new DynamicConfig(former), after);
+        if (unsupported.isPresent()) {
+            return Optional.of(Reply.text(400, unsupported.get().problemAndRemedy() + " Nothing was changed"));
+        }
+        // Without authentication, every local account can send the request, so only harmless settings may change.
         return HarmlessSettings.privilegedChanges(former, after.document()).stream()
                 .filter(path -> !authenticated)
                 .findFirst()

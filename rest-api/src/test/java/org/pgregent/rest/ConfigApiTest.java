@@ -153,6 +153,15 @@ class ConfigApiTest {
     }
 
     @Test
+    void anUnsupportedSynchronousCrossSiteIsNotWritten() throws Exception {
+        store("{\"ttl\": 30}");
+        Map<String, Object> change = Map.of("synchronous_cross_site", "remote_only");
+        assertThat(api.patch(change, true).status()).isEqualTo(400);
+        assertThat(api.put(change, true).status()).isEqualTo(400);
+        assertThat(stored()).isEqualTo("{\"ttl\": 30}");
+    }
+
+    @Test
     void aPatchThatChangesNothingWritesNothing() throws Exception {
         store("{\"ttl\": 30}");
         String before = version();

@@ -6,6 +6,7 @@ import static org.pgregent.config.schema.Key.text;
 
 import java.util.ArrayList;
 import java.util.List;
+import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
 import org.pgregent.pg.clients.PgBouncerVersion;
@@ -61,6 +62,9 @@ final class DynamicKeys {
                         FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS,
                         "in synchronous mode on PostgreSQL 17 and later, send changes to the consumers of failover slots only after the synchronous standbys have them"),
                 Key.of(NumberKey.SYNCHRONOUS_NODE_COUNT, "number of standbys that must confirm each commit"),
+                text(CrossSite.KEY, "the sites from which Patroni chooses synchronous standbys")
+                        .withDefault(CrossSite.SUPPORTED)
+                        .refused("only any is supported; use the tag nosync instead"),
                 Key.of(
                         FlagKey.FAILSAFE_MODE,
                         "keep the primary running during a DCS outage as long as all members respond"),

@@ -12,6 +12,8 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.CrossSite;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.NumberKey;
 
 /** Validates a configuration against the schema: key names, types, ranges and unsupported features. */
@@ -60,6 +62,14 @@ public final class SchemaCheck {
                         "tags",
                         "tags Multiple of ('" + String.join("', '", both) + "') provided: remove one of them"))
                 .toList();
+    }
+
+    /** Reports an unsupported synchronous_cross_site. At startup it is a hint: an existing cluster ignores bootstrap.dcs. */
+    public static Optional<Problem> crossSite(Document document) {
+        DynamicConfig bootstrap = new DynamicConfig(new DynamicConfig(document.values()).section("bootstrap"));
+        return CrossSite.unsupportedIn(new DynamicConfig(bootstrap.section("dcs")))
+                .map(found -> new Problem(
+                        ERROR, BOOTSTRAP_DCS_PREFIX + CrossSite.KEY, BOOTSTRAP_DCS_PREFIX + found.problemAndRemedy()));
     }
 
     private List<Problem> run() {

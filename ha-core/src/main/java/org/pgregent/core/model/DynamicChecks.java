@@ -59,6 +59,7 @@ final class DynamicChecks {
                 && !mode.toString().toLowerCase(Locale.ROOT).equals("quorum")) {
             warnings.add("synchronous_mode is '" + mode + "', but must be on, off or quorum; using off.");
         }
+        CrossSite.unsupportedIn(config).map(CrossSite::problemAndRemedy).ifPresent(warnings::add);
         StandbyCluster.of(config).ifPresent(standby -> warnings.addAll(standby.warnings()));
         PermanentSlots slots = PermanentSlots.of(config);
         warnings.addAll(slots.warnings());

@@ -94,6 +94,10 @@ final class ConfigCommands {
         }
         validateDcsSection(document, catalog).forEach(problem -> problems.put(problem.line(), problem));
         SchemaCheck.redundantTags(document).forEach(problem -> problems.put(problem.line(), problem));
+        SchemaCheck.crossSite(document).ifPresent(error -> {
+            problems.values().removeIf(hint -> hint.path().equals(error.path()));
+            problems.put(error.line(), error);
+        });
         HostCheck.of(document, listenPorts).forEach(problem -> problems.put(problem.line(), problem));
         EnvironmentVariables.unknown(environment).forEach(problem -> problems.put(problem.line(), problem));
         problems.values().stream()

@@ -108,6 +108,17 @@ class ConfigCommandsTest {
     }
 
     @Test
+    void synchronousCrossSiteMustBeAny() throws Exception {
+        Path file = writeValidConfig(freePort(), freePort());
+        String valid = Files.readString(file);
+        Files.writeString(file, valid + "bootstrap: {dcs: {synchronous_cross_site: any}}\n");
+        assertThat(commands(file, Map.of()).validate(true, false)).as(stderr()).isZero();
+        Files.writeString(file, valid + "bootstrap: {dcs: {synchronous_cross_site: remote_only}}\n");
+        assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
+        assertThat(stderr()).containsOnlyOnce("bootstrap.dcs.synchronous_cross_site");
+    }
+
+    @Test
     void aGoodFileIsValidAndPrintedWithoutSecrets() throws Exception {
         int code = commands(writeValidConfig(freePort(), freePort()), Map.of()).validate(true, true);
 

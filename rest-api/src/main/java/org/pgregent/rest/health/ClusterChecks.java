@@ -16,6 +16,7 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -81,6 +82,7 @@ final class ClusterChecks {
         Stream.of(
                         pendingRestart(),
                         alterSystem(),
+                        crossSite(),
                         versions(
                                 "agent",
                                 member -> Optional.of(
@@ -300,6 +302,12 @@ final class ClusterChecks {
                         Check.SETTINGS,
                         "A failover would change what ALTER SYSTEM has set: " + String.join(", ", all),
                         "Set it with 'regentctl edit-config -p', and run ALTER SYSTEM RESET there"));
+    }
+
+    private Optional<Finding> crossSite() {
+        return cluster.config()
+                .flatMap(config -> CrossSite.unsupportedIn(config.value()))
+                .map(found -> warning(Check.SETTINGS, found.problem(), CrossSite.REMEDY));
     }
 
     private Optional<Finding> versions(String program, Function<MemberView, Optional<String>> version, String remedy) {

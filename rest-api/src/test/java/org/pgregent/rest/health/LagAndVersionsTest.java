@@ -11,6 +11,7 @@ import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -18,6 +19,7 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.SyncState;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.rest.Cycles;
 
 class LagAndVersionsTest {
@@ -79,6 +81,15 @@ class LagAndVersionsTest {
     }
 
     @Test
+    void synchronousCrossSiteInTheDcsIsAWarning() {
+        DynamicConfig config = new DynamicConfig(Map.of("synchronous_cross_site", "remote_only"));
+        assertThat(findings(cycle(config, AGENT, 0), Map.of()))
+                .filteredOn(finding -> finding.problem().contains("synchronous_cross_site"))
+                .extracting(Finding::severity)
+                .containsExactly(Finding.Severity.WARNING);
+    }
+
+    @Test
     void aWraparoundIsAnnounced() {
         assertThat(NodeChecks.wraparound(200_000_000)).isEmpty();
         assertThat(NodeChecks.wraparound(2_047_000_000)
@@ -114,13 +125,18 @@ class LagAndVersionsTest {
 
     /** Returns an HA cycle of the standby n1, in a cluster with n2. */
     private static Cycle cycle(Map<String, Object> fieldsOfN2, long replayLag, Replica... replicas) {
+        return cycle(new DynamicConfig(Map.of()), fieldsOfN2, replayLag, replicas);
+    }
+
+    private static Cycle cycle(
+            DynamicConfig config, Map<String, Object> fieldsOfN2, long replayLag, Replica... replicas) {
         var members = List.of(new MemberView(N1, AGENT, empty(), "1"), new MemberView(N2, fieldsOfN2, empty(), "1"));
         var cluster = new ClusterView(
                 true,
                 0,
                 empty(),
                 empty(),
-                empty(),
+                Optional.of(new Versioned<>(config, "1")),
                 empty(),
                 members,
                 empty(),
