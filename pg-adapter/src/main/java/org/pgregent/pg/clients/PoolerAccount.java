@@ -17,6 +17,7 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
+import org.pgregent.pg.sql.PoolerPassword;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -25,7 +26,7 @@ final class PoolerAccount implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PoolerAccount.class);
 
-    static final String ROLE = "pgregent_pooler";
+    static final String ROLE = PoolerPassword.ROLE;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 

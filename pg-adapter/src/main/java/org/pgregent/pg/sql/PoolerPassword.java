@@ -1,4 +1,4 @@
-package org.pgregent.pg.clients;
+package org.pgregent.pg.sql;
 
 import java.nio.charset.StandardCharsets;
 import java.util.Optional;
@@ -11,7 +11,9 @@ import org.postgresql.util.PasswordUtil;
  */
 public final class PoolerPassword {
 
-    private static final String SALT = PoolerAccount.ROLE + "0";
+    public static final String ROLE = "pgregent_pooler";
+
+    private static final String SALT = ROLE + "0";
 
     private PoolerPassword() {}
 
@@ -24,22 +26,22 @@ public final class PoolerPassword {
                 .map(secret -> "'" + verifier(derive(secret)) + "'")
                 .orElse("NULL");
         return "DO $$ BEGIN IF pg_catalog.to_regrole('%s') IS NOT NULL THEN ALTER ROLE %s PASSWORD %s; END IF; END $$"
-                .formatted(PoolerAccount.ROLE, PoolerAccount.ROLE, value);
+                .formatted(ROLE, ROLE, value);
     }
 
     /** Returns the password from which the pooler's is derived. */
-    static Optional<String> secret(PgConfig.Authentication users) {
+    public static Optional<String> secret(PgConfig.Authentication users) {
         return users.superuser().password().or(users.replication()::password).filter(given -> !given.isEmpty());
     }
 
     /** Many iterations make it hard to guess the secret from the result. */
-    static String derive(String secret) {
+    public static String derive(String secret) {
         String verifier = scram(secret, 50_000);
         return verifier.substring(verifier.lastIndexOf(':') + 1).replaceAll("\\W", "");
     }
 
     /** With a fixed salt, the stored verifier shows whether the password is the current one. */
-    static String verifier(String password) {
+    public static String verifier(String password) {
         return scram(password, 4096);
     }
 
