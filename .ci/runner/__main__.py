@@ -13,6 +13,7 @@ from .build import Build
 from .catalog import ROOT, SUITES, Mistake, Tree
 from .jobs import CORES, FreezeWatch, Scheduler, in_running_order, jobs_for
 from .results import Results
+from .tools import install_tools
 from .workplace import Workplace
 
 LIMIT_MINUTES = {"gate": 10, "ci": 20, "all": 75, "release": 90}
@@ -23,7 +24,7 @@ def parse(arguments):
     parser.add_argument("--all", action="append_const", dest="suites", const="all", default=[])
     parser.add_argument("--suite", action="append", dest="suites", choices=SUITES)
     parser.add_argument("--tag", action="append", dest="tags", default=[])
-    for flag in ("--changed", "--failed", "--status", "--list", "--lint", "--no-build"):
+    for flag in ("--changed", "--failed", "--status", "--list", "--lint", "--no-build", "--yes"):
         parser.add_argument(flag, action="store_true")
     parser.add_argument("--minutes", type=float)
     parser.add_argument("--jobs", type=int)
@@ -190,6 +191,7 @@ def main():
     if not tests:
         print("No test needs to run; bin/test --status shows the results")
         return 0
+    install_tools(tests, tree, ask=not wanted.yes)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     return run(wanted, tests, tree, results)
 

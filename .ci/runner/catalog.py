@@ -207,6 +207,14 @@ class Tree:
                 pending += self._helpers(path)
         return found
 
+    def code_run_by(self, source):
+        """The code of a test class, of the other test classes that it instantiates, and of their helpers."""
+        files = set(self._sources(source.file))
+        names = {name for path in files for name in re.findall(r"\bnew (\w+IT)\(", self._code(path))}
+        for name in names:
+            files.update(*map(self._sources, self._test_sources[name]))
+        return [self._code(path) for path in files]
+
     @functools.cache
     def modules_below(self, module):
         used = [other.path for other in self.modules.values() if other.artifact in self.modules[module].uses]

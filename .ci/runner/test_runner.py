@@ -6,6 +6,7 @@ import unittest
 from .__main__ import parse, select
 from .catalog import Mistake, Tree, git, matching
 from .results import Results
+from .tools import USES, groups_for
 
 POM = "<project><artifactId>{}</artifactId><dependencies><dependency><artifactId>{}</artifactId></dependency></dependencies></project>"
 FILES = {
@@ -108,6 +109,18 @@ class RunnerTest(unittest.TestCase):
 
 
 class ProjectTest(unittest.TestCase):
+    def test_a_suite_installs_only_the_programs_that_it_runs(self):
+        tree = Tree()
+
+        def groups(arguments):
+            return " ".join(groups_for(select(parse(arguments.split()), tree, None), tree))
+
+        self.assertIn(f"wanted=(java maven postgresql basics {groups('')})", tree.text("bin/dev/install-test-tools"))
+        self.assertEqual(groups("--suite ci"), "consul etcd haproxy network patroni pgbouncer zookeeper")
+        self.assertEqual(groups("--all"), " ".join(USES))
+        self.assertEqual(groups("ConsulContractIT EtcdSettingsTest"), "consul")
+        self.assertIn("etcd", groups("LostKeysIT"))
+
     def test_every_pattern_of_an_area_matches_a_file(self):
         tree = Tree()
         self.assertEqual([pattern for patterns in tree.areas.values() for pattern in patterns if not matching([pattern], tree.paths)], [])

@@ -15,13 +15,27 @@ from .catalog import DEFAULT_POSTGRES, ROOT, Mistake
 IN_MEMORY_BYTES = 4 << 30
 
 
-class Workplace:
-    """The directories are in /dev/shm if it has enough space, because fsync is fast there."""
+def can_run_programs_in(directory):
+    """Docker mounts /dev/shm with noexec, and hardened systems do so with /tmp."""
+    return os.access(directory, os.W_OK | os.X_OK) and not os.statvfs(directory).f_flag & os.ST_NOEXEC
 
+
+def choose_parent():
+    """Prefers /dev/shm if it has enough space, because fsync is fast there."""
+    memory = "/dev/shm"
+    if can_run_programs_in(memory) and shutil.disk_usage(memory).free >= IN_MEMORY_BYTES:
+        return memory
+    on_disk = [tempfile.gettempdir(), "/var/tmp"]
+    for directory in on_disk:
+        if can_run_programs_in(directory):
+            return directory
+    raise Mistake(f"the tests run programs in a temporary directory, but {' and '.join(on_disk)} are read-only or mounted "
+                  "with noexec. Set TMPDIR to another directory")
+
+
+class Workplace:
     def __init__(self):
-        memory = "/dev/shm"
-        roomy = os.path.isdir(memory) and shutil.disk_usage(memory).free >= IN_MEMORY_BYTES
-        self.parent = memory if roomy else tempfile.gettempdir()
+        self.parent = choose_parent()
         self.directory = tempfile.mkdtemp(prefix="pgregent-", dir=self.parent)
         os.chmod(self.directory, 0o755)
         self.tmp = self._make("tmp")

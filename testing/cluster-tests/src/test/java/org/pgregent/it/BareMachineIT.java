@@ -20,6 +20,12 @@ import org.pgregent.dcs.testkit.Docker;
 @Timeout(1800)
 class BareMachineIT {
 
+    private static final String TESTS = """
+            bin/test --yes
+            for unused in /usr/bin/{consul,etcd} /usr/share/java/zookeeper.jar ~/.cache/pgregent/{patroni,prometheus}; do
+              [ ! -e $unused ] || echo "installed in vain: $unused"
+            done""";
+
     @TempDir
     Path directory;
 
@@ -33,14 +39,31 @@ class BareMachineIT {
                 .contains("The row written before the failover is present on", "follows", " rows, 0 errors");
     }
 
-    /** Runs only {@code bin/test --help} and the installation of the test tools, not the tests themselves. */
+    /** The container may not filter packets, and cannot run programs in its /dev/shm. */
     @Test
-    void theTestCommandsToolsAreInstalled() throws Exception {
+    void theTestsPassAsRoot() throws Exception {
+        assertPassed(onBareMachine("bash", "-ec", TESTS));
+    }
+
+    @Test
+    void theTestsPassAsAnOrdinaryUser() throws Exception {
+        assertPassed(onBareMachine("--user", "bash", "-ec", TESTS));
+    }
+
+    private static void assertPassed(Result result) {
+        assertThat(result.code()).as(result.text()).isZero();
+        assertThat(result.text())
+                .contains(" passed, 0 failed", "SKIPPED: InitClusterIT#aDcsOutageFailsNoTransaction")
+                .doesNotContain("installed in vain");
+    }
+
+    @Test
+    void theToolsOfTheOtherSuitesAreInstalled() throws Exception {
         Result result = onBareMachine("bash", "-c", """
                 set -e
                 bin/test --help
-                bin/dev/install-test-tools
-                bin/dev/install-test-tools --ask
+                bin/dev/install-test-tools java maven postgresql stores checkers
+                bin/dev/install-test-tools --ask stores checkers
                 java -version
                 mvn --version
                 /usr/lib/postgresql/*/bin/postgres --version

@@ -155,7 +155,7 @@ class InitClusterIT {
 
     @Test
     void aDcsOutageFailsNoTransaction() throws Exception {
-        assumeTrue(AsUser.isRunningAsRoot(), "only root can block the ports of the embedded quorum");
+        assumeThatPacketsCanBeFiltered();
         Optional<Long> postmaster = harness.postmasterPid(primary);
         harness.await(
                 "all members in the /failsafe key",
@@ -167,6 +167,16 @@ class InitClusterIT {
             writers.verify("a DCS outage", true);
         }
         assertThat(harness.postmasterPid(primary)).isEqualTo(postmaster);
+    }
+
+    /** Even root lacks this ability in most containers. */
+    private static void assumeThatPacketsCanBeFiltered() throws Exception {
+        String emptyFilter = "table ip pgregent { chain input { type filter hook input priority 0; }; }";
+        Process nft = new ProcessBuilder("/usr/sbin/nft", "--check", emptyFilter)
+                .redirectErrorStream(true)
+                .start();
+        String error = nft.inputReader().lines().collect(Collectors.joining(" "));
+        assumeTrue(nft.waitFor() == 0, "blocking the quorum needs nftables and CAP_NET_ADMIN (" + error + ")");
     }
 
     private void blockTheQuorumForTwoLeases() throws Exception {
