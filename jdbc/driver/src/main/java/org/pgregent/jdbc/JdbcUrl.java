@@ -65,9 +65,12 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
             throw invalid(
                     "service is not supported, because the agents choose the server; copy its other parameters into the URL");
         }
-        boolean verifies = given.containsKey("sslrootcert")
-                || given.getOrDefault("sslmode", "").startsWith("verify-")
-                || Set.of("", "true").contains(given.getOrDefault("ssl", "false"));
+        try {
+            given.forEach(SslParameters::check);
+        } catch (IllegalArgumentException e) {
+            throw invalid(String.valueOf(e.getMessage()));
+        }
+        boolean verifies = SslParameters.verify(given);
         boolean https = choice(given, "agentTls", Boolean.toString(verifies), Map.of("true", true, "false", false));
         List<URI> uris = new ArrayList<>();
         for (String address : addresses(parts.group(1), DEFAULT_PORT)) {

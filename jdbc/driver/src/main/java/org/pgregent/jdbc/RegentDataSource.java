@@ -164,6 +164,7 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
 
         /** Sets a connection parameter of the PostgreSQL JDBC driver, such as {@code sslmode}. */
         public Builder property(String name, String value) {
+            SslParameters.check(name, value);
             properties.put(name, value);
             return this;
         }

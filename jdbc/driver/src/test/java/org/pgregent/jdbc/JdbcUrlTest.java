@@ -36,6 +36,13 @@ class JdbcUrlTest {
     }
 
     @ParameterizedTest
+    @CsvSource({"ssl,https", "ssl=true,https", "ssl=TRUE,https", "sslmode=Verify-Full,https", "ssl=false,http"})
+    void theAgentsUseTlsWheneverThePostgresDriverVerifies(String parameter, String scheme) throws SQLException {
+        JdbcUrl url = JdbcUrl.parse("jdbc:pgregent://db1/app?" + parameter, new Properties());
+        assertThat(url.agents().uris().get(0)).hasScheme(scheme);
+    }
+
+    @ParameterizedTest
     @CsvSource(delimiter = '|', textBlock = """
             jdbc:pgregent:app?password=secret                     | must have the form
             jdbc:pgregent://app:secret@db1/app                    | pass credentials as the parameters
@@ -43,6 +50,9 @@ class JdbcUrlTest {
             jdbc:pgregent://db1/app?service=app                   | service is not supported
             jdbc:pgregent://db_1/app                              | use the IP address
             jdbc:pgregent://db1/app?targetServerType=any          | [preferSecondary, primary, secondary]
+            jdbc:pgregent://127.0.0.1:1/?loginTimeout=1&ssl=on    | ssl is 'on', but must be one of [false, true]
+            jdbc:pgregent://127.0.0.1:1/?loginTimeout=1&sslmode=1 | verify-ca, verify-full]
+            jdbc:pgregent://db1/app?ssl=true;password=secret      | ssl is 'true;password=...'
             jdbc:pgregent://db1/app?maxLagBytes=1MB               | whole number
             jdbc:pgregent://db1/app?sslrootcert=/missing/ca.crt   | cannot read sslrootcert /missing/ca.crt
             jdbc:pgregent://127.0.0.1:1/app?loginTimeout=2        | that the agent is running
