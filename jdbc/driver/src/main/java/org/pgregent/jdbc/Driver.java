@@ -8,6 +8,8 @@ import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.postgresql.PGProperty;
@@ -27,6 +29,7 @@ import org.postgresql.PGProperty;
 public final class Driver implements java.sql.Driver {
 
     private static final Map<JdbcUrl.Agents, Routers> CLUSTERS = new HashMap<>();
+    private static final Lock LOCK = new ReentrantLock();
 
     static {
         try {
@@ -56,14 +59,18 @@ public final class Driver implements java.sql.Driver {
             if (connection.isPresent()) {
                 return connection.get();
             }
-            synchronized (CLUSTERS) {
+            LOCK.lock();
+            try {
                 CLUSTERS.remove(parsed.agents(), routers);
+            } finally {
+                LOCK.unlock();
             }
         }
     }
 
     private static Routers routers(JdbcUrl.Agents agents) throws SQLException {
-        synchronized (CLUSTERS) {
+        LOCK.lock();
+        try {
             Routers routers = CLUSTERS.get(agents);
             if (routers == null) {
                 routers = new Routers(
@@ -74,14 +81,19 @@ public final class Driver implements java.sql.Driver {
                 CLUSTERS.put(agents, routers);
             }
             return routers;
+        } finally {
+            LOCK.unlock();
         }
     }
 
     /** An application server deregisters the driver when it removes the application, whose threads must then exit. */
     private static void closeAll() {
-        synchronized (CLUSTERS) {
+        LOCK.lock();
+        try {
             CLUSTERS.values().forEach(Routers::close);
             CLUSTERS.clear();
+        } finally {
+            LOCK.unlock();
         }
     }
 

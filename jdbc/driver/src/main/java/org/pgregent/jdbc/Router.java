@@ -19,6 +19,9 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import org.jspecify.annotations.Nullable;
 import org.pgregent.jdbc.Servers.Probe;
 import org.pgregent.jdbc.Servers.Role;
@@ -54,7 +57,12 @@ final class Router {
 
     private volatile boolean closed;
 
-    // Guarded by this.
+    /** Not a monitor: before Java 24, virtual threads that wait on one keep all other virtual threads from running. */
+    private final Lock lock = new ReentrantLock();
+
+    private final Condition changed = lock.newCondition();
+
+    // Guarded by the lock.
     private final Map<String, Monitor> monitors = new HashMap<>();
     private final Map<String, Probe> probes = new HashMap<>();
     private Optional<String> lastPrimary = Optional.empty();
@@ -171,7 +179,16 @@ final class Router {
      *
      * @param failure the error of the caller's previous attempt, which is repeated only after a pause
      */
-    private synchronized String await(long deadline, @Nullable SQLException failure) throws SQLException {
+    private String await(long deadline, @Nullable SQLException failure) throws SQLException {
+        lock.lock();
+        try {
+            return awaitLocked(deadline, failure);
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private String awaitLocked(long deadline, @Nullable SQLException failure) throws SQLException {
         if (subscription == null && !closed) {
             subscription = cluster.observe(this::refresh);
             threads.execute(this::maintainConnections);
@@ -180,7 +197,7 @@ final class Router {
         long start = System.nanoTime();
         long earliest = failure == null ? start : start + TimeUnit.MILLISECONDS.toNanos(RECONNECT_MILLIS);
         waiters++;
-        notifyAll();
+        changed.signalAll();
         try {
             while (!closed) {
                 long now = System.nanoTime();
@@ -193,7 +210,7 @@ final class Router {
                 } else if (ready && now - earliest >= 0) {
                     return targets.get(Math.floorMod(turn.getAndIncrement(), targets.size()));
                 }
-                wait(RECONNECT_MILLIS);
+                changed.await(RECONNECT_MILLIS, TimeUnit.MILLISECONDS);
             }
             throw new SQLException("the data source or its Cluster has been closed", "08003");
         } catch (InterruptedException e) {
@@ -244,7 +261,16 @@ final class Router {
     }
 
     /** Recomputes the usable servers after a report or a probe, and adapts the set of monitors. */
-    private synchronized void refresh() {
+    private void refresh() {
+        lock.lock();
+        try {
+            refreshLocked();
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void refreshLocked() {
         if (closed || cluster.isClosed()) {
             close();
             return;
@@ -289,18 +315,22 @@ final class Router {
                         ? standbys
                         : primary.stream().toList();
         };
-        notifyAll();
+        changed.signalAll();
     }
 
     private void maintainConnections() {
         try {
             Servers seen = servers;
             while (!closed) {
-                synchronized (this) {
+                lock.lock();
+                try {
                     if (seen.equals(servers)) {
-                        wait(cluster.topology().draining() ? DRAIN_MILLIS : IDLE_MILLIS);
+                        changed.await(
+                                cluster.topology().draining() ? DRAIN_MILLIS : IDLE_MILLIS, TimeUnit.MILLISECONDS);
                     }
                     seen = servers;
+                } finally {
+                    lock.unlock();
                 }
                 sessions.forEach(session -> session.maintain(this::execute));
                 everySecond.run();
@@ -310,22 +340,32 @@ final class Router {
         }
     }
 
-    private synchronized void execute(Runnable work) {
-        if (!closed) {
-            threads.execute(work);
+    private void execute(Runnable work) {
+        lock.lock();
+        try {
+            if (!closed) {
+                threads.execute(work);
+            }
+        } finally {
+            lock.unlock();
         }
     }
 
-    synchronized void close() {
-        closed = true;
-        targets = List.of();
-        if (subscription != null) {
-            subscription.close();
+    void close() {
+        lock.lock();
+        try {
+            closed = true;
+            targets = List.of();
+            if (subscription != null) {
+                subscription.close();
+            }
+            monitors.clear();
+            threads.shutdownNow();
+            sessions.forEach(session -> session.abort(Session.End.LOST));
+            changed.signalAll();
+        } finally {
+            lock.unlock();
         }
-        monitors.clear();
-        threads.shutdownNow();
-        sessions.forEach(session -> session.abort(Session.End.LOST));
-        notifyAll();
     }
 
     /** Probes one server over a connection of its own, which does not delay a drain. */
@@ -353,7 +393,8 @@ final class Router {
 
         /** Returns false if this server is no longer monitored. */
         private boolean publishAndWait(Probe probe) throws InterruptedException {
-            synchronized (Router.this) {
+            lock.lock();
+            try {
                 if (equals(monitors.get(address))) {
                     probes.put(address, probe);
                     refresh();
@@ -366,9 +407,11 @@ final class Router {
                     if (remaining <= 0) {
                         return true;
                     }
-                    Router.this.wait(remaining);
+                    changed.await(remaining, TimeUnit.MILLISECONDS);
                 }
                 return false;
+            } finally {
+                lock.unlock();
             }
         }
 
@@ -396,9 +439,12 @@ final class Router {
             // The reference position is read first, so that the time between two probes does not count as lag.
             Servers before;
             boolean complete;
-            synchronized (Router.this) {
+            lock.lock();
+            try {
                 before = servers;
                 complete = before.primary().isPresent() || probes.size() == monitors.size();
+            } finally {
+                lock.unlock();
             }
             try (Statement statement = session.createStatement();
                     ResultSet row = statement.executeQuery(PROBE)) {

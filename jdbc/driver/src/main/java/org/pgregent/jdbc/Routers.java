@@ -6,6 +6,8 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 
 /** The routers of one {@link Cluster}. A router that has been unused for a minute is closed, with its monitors. Thread-safe. */
 final class Routers {
@@ -25,6 +27,7 @@ final class Routers {
     private final Cluster cluster;
     private final boolean ownsCluster;
     private final Map<Route, Entry> entries = new HashMap<>();
+    private final Lock lock = new ReentrantLock();
     private boolean closed;
 
     /** @param ownsCluster whether the cluster, and this object, are closed with the last router */
@@ -36,45 +39,61 @@ final class Routers {
     /** Opens a connection. Returns empty if this object has been closed. */
     Optional<Connection> connect(Route route, Duration timeout) throws SQLException {
         Entry entry;
-        synchronized (this) {
+        lock.lock();
+        try {
             if (closed) {
                 return Optional.empty();
             }
             entry = entries.computeIfAbsent(
                     route, added -> new Entry(new Router(cluster, added, () -> closeIfUnused(added))));
             entry.connecting++;
+        } finally {
+            lock.unlock();
         }
         try {
             return Optional.of(JdbcCalls.connect(entry.router.connect(timeout)));
         } finally {
-            synchronized (this) {
+            lock.lock();
+            try {
                 entry.connecting--;
                 entry.usedNanos = System.nanoTime();
+            } finally {
+                lock.unlock();
             }
         }
     }
 
-    private synchronized void closeIfUnused(Route route) {
-        Entry entry = entries.get(route);
-        if (entry == null) {
-            return;
-        } else if (entry.connecting > 0 || entry.router.hasSessions()) {
-            entry.usedNanos = System.nanoTime();
-        } else if (System.nanoTime() - entry.usedNanos > UNUSED_MAX.toNanos()) {
-            entries.remove(route);
-            entry.router.close();
-        }
-        if (ownsCluster && entries.isEmpty()) {
-            close();
+    private void closeIfUnused(Route route) {
+        lock.lock();
+        try {
+            Entry entry = entries.get(route);
+            if (entry == null) {
+                return;
+            } else if (entry.connecting > 0 || entry.router.hasSessions()) {
+                entry.usedNanos = System.nanoTime();
+            } else if (System.nanoTime() - entry.usedNanos > UNUSED_MAX.toNanos()) {
+                entries.remove(route);
+                entry.router.close();
+            }
+            if (ownsCluster && entries.isEmpty()) {
+                close();
+            }
+        } finally {
+            lock.unlock();
         }
     }
 
-    synchronized void close() {
-        closed = true;
-        entries.values().forEach(entry -> entry.router.close());
-        entries.clear();
-        if (ownsCluster) {
-            cluster.close();
+    void close() {
+        lock.lock();
+        try {
+            closed = true;
+            entries.values().forEach(entry -> entry.router.close());
+            entries.clear();
+            if (ownsCluster) {
+                cluster.close();
+            }
+        } finally {
+            lock.unlock();
         }
     }
 }
