@@ -108,6 +108,8 @@ class Job:
         # Only the simulator runs long enough for the optimizing compiler to pay off.
         command = [java, "-ea", "-Xmx768m", "-XX:+UseSerialGC", "-Xmn256m" if self.is_background else "-XX:TieredStopAtLevel=1"]
         properties = {**self.properties, "java.io.tmpdir": place.tmp, "pgregent.ttl": ttl}
+        # With two cores, Java 17 would not use the common pool, and no test could notice that our code depends on it.
+        properties["java.util.concurrent.ForkJoinPool.common.parallelism"] = max(2, CORES - 1)
         if self.threads > 1:
             parallel = {"enabled": "true", "config.strategy": "fixed", "config.fixed.parallelism": self.threads,
                         "config.fixed.max-pool-size": self.threads}

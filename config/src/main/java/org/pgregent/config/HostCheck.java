@@ -6,6 +6,7 @@ import static org.pgregent.config.schema.Problem.Severity.IGNORABLE;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.file.Files;
@@ -268,7 +269,7 @@ public final class HostCheck {
             }
             String host = server.group(1);
             int port = port(server.group(2), defaultPort);
-            try (Socket socket = new Socket()) {
+            try (Socket socket = new Socket(Proxy.NO_PROXY)) {
                 socket.connect(
                         new InetSocketAddress(InetAddress.getByName(host.replaceAll("[\\[\\]]", "")), port),
                         CONNECT_TIMEOUT_MILLIS);

@@ -22,6 +22,7 @@ import org.pgregent.ctl.console.Listing.Cell;
 import org.pgregent.ctl.console.Listing.Column;
 import org.pgregent.ctl.console.SqlValue;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.pg.sql.DirectSocketFactory;
 
 /** Runs SQL on a member. An error is returned as a result row with a timestamp and the reason, as in patronictl. */
 final class QueryRunner {
@@ -78,6 +79,7 @@ final class QueryRunner {
         properties.setProperty("connectTimeout", CONNECT_SECONDS);
         properties.setProperty("loginTimeout", CONNECT_SECONDS);
         properties.setProperty("ApplicationName", "Patroni ctl");
+        DirectSocketFactory.use(properties);
         String host = member.host()
                 .orElseThrow(() -> new SQLException(member.name() + " has not published a valid address", "08001"));
         return DriverManager.getConnection(

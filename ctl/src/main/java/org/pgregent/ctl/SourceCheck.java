@@ -12,6 +12,7 @@ import java.util.Properties;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.pg.sql.DirectSocketFactory;
 
 /** Finds out whether the primary has diverged from the server that is to become its source. */
 final class SourceCheck {
@@ -82,6 +83,7 @@ final class SourceCheck {
                 .filter(methods -> !methods.isEmpty())
                 .ifPresent(methods -> properties.put("requireAuth", methods));
         config.text(USER + "channel_binding").ifPresent(value -> properties.put("channelBinding", value));
+        DirectSocketFactory.use(properties);
         return DriverManager.getConnection("jdbc:postgresql:postgres", properties);
     }
 

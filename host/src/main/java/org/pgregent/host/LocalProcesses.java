@@ -5,12 +5,12 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.DirectoryStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 
 /** Finds and signals the processes that use a given directory, such as a demo cluster's temporary one. */
 public final class LocalProcesses {
@@ -37,8 +37,10 @@ public final class LocalProcesses {
             postmaster(dataDir).ifPresent(postmaster -> {
                 try {
                     signal("QUIT", postmaster.pid());
-                    postmaster.onExit().get(3, TimeUnit.SECONDS);
-                } catch (IOException | ExecutionException | TimeoutException e) {
+                    if (!awaitExit(postmaster, Duration.ofSeconds(3))) {
+                        postmaster.destroyForcibly();
+                    }
+                } catch (IOException e) {
                     postmaster.destroyForcibly();
                 } catch (InterruptedException e) {
                     Thread.currentThread().interrupt();
@@ -52,18 +54,36 @@ public final class LocalProcesses {
                 return;
             }
             left.forEach(ProcessHandle::destroyForcibly);
-            left.forEach(process -> awaitExit(process));
+            left.forEach(process -> awaitExit(process, Duration.ofMillis(200)));
         }
     }
 
-    private static void awaitExit(ProcessHandle process) {
-        try {
-            process.onExit().get(200, TimeUnit.MILLISECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        } catch (ExecutionException | TimeoutException stillThere) {
-            return;
+    /** Returns false if the process is still running after the timeout or an interrupt. */
+    private static boolean awaitExit(ProcessHandle process, Duration timeout) {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        while (isAlive(process.pid())) {
+            if (System.nanoTime() - deadline > 0 || Thread.currentThread().isInterrupted()) {
+                return false;
+            }
+            LockSupport.parkNanos(TimeUnit.MILLISECONDS.toNanos(10));
         }
+        return true;
+    }
+
+    /** Waits for a child process that is about to exit, and returns its exit code. An interrupt stays pending. */
+    public static int exitCode(Process child) {
+        boolean interrupted = false;
+        while (child.isAlive()) {
+            try {
+                child.waitFor();
+            } catch (InterruptedException e) {
+                interrupted = true;
+            }
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
+        }
+        return child.exitValue();
     }
 
     /**

@@ -40,7 +40,7 @@ public final class Scratch {
                 .redirectErrorStream(true)
                 .start();
         String errors = new String(rm.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (rm.onExit().join().exitValue() != 0) {
+        if (LocalProcesses.exitCode(rm) != 0) {
             throw new IOException(errors.strip());
         }
     }

@@ -32,6 +32,7 @@ class ArchitectureTest {
                                 "org.pgregent.pg..",
                                 "org.pgregent.core.port..",
                                 "org.pgregent.core.model..",
+                                "org.pgregent.dcs.spi.net",
                                 "org.pgregent.dcs.spi.tls"))))
                 .check(new ClassFileImporter().importPath("target/classes"));
     }

@@ -10,6 +10,7 @@ import java.io.DataInputStream;
 import java.io.DataOutputStream;
 import java.io.EOFException;
 import java.io.IOException;
+import java.net.Proxy;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketException;
@@ -119,16 +120,16 @@ final class Channel implements AutoCloseable {
     static Channel connect(Token token) throws GeneralSecurityException, IOException {
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, new TrustManager[] {new PinnedKey(token.pin())}, null);
-        SSLSocket socket = (SSLSocket) context.getSocketFactory().createSocket();
+        Socket plain = new Socket(Proxy.NO_PROXY);
         try {
+            SSLSocket socket = connect(plain, token.inviter(), context);
             socket.setEnabledProtocols(PROTOCOLS);
             socket.setSoTimeout(HELLO_MILLIS);
-            socket.connect(token.inviter().resolve(), CONNECT_MILLIS);
             socket.startHandshake();
             socket.setSoTimeout(REPLY_MILLIS);
             return new Channel(socket);
         } catch (IOException e) {
-            socket.close();
+            plain.close();
             if (e.getCause() instanceof CertificateException) {
                 throw new SetupException(
                         token.inviter() + " does not have the key that the token names, so no secret was"
@@ -180,9 +181,9 @@ final class Channel implements AutoCloseable {
         PinnedKey nobody = new PinnedKey(new byte[0]);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, new TrustManager[] {nobody}, null);
-        try (SSLSocket socket = (SSLSocket) context.getSocketFactory().createSocket()) {
+        try (Socket plain = new Socket(Proxy.NO_PROXY);
+                SSLSocket socket = connect(plain, server, context)) {
             socket.setSoTimeout(HELLO_MILLIS);
-            socket.connect(server.resolve(), CONNECT_MILLIS);
             socket.startHandshake();
         } catch (IOException e) {
             return nobody.presented.orElseThrow(
@@ -191,10 +192,15 @@ final class Channel implements AutoCloseable {
         throw new IllegalStateException("the handshake succeeded although no key is trusted");
     }
 
+    private static SSLSocket connect(Socket plain, HostPort server, SSLContext context) throws IOException {
+        plain.connect(server.resolve(), CONNECT_MILLIS);
+        return (SSLSocket) context.getSocketFactory().createSocket(plain, server.host(), server.port(), true);
+    }
+
     /** Checks that a TCP connection to each address is possible. */
     static void requireReachable(String from, List<HostPort> addresses) throws SetupException {
         for (HostPort address : addresses) {
-            try (Socket probe = new Socket()) {
+            try (Socket probe = new Socket(Proxy.NO_PROXY)) {
                 probe.connect(address.resolve(), CONNECT_MILLIS);
             } catch (IOException e) {
                 throw new SetupException(from + " cannot connect to " + address + " (" + e.getMessage()

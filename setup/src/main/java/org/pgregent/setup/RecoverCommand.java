@@ -1,6 +1,7 @@
 package org.pgregent.setup;
 
 import java.io.IOException;
+import java.net.Proxy;
 import java.net.Socket;
 import java.net.URI;
 import java.nio.file.Files;
@@ -161,7 +162,7 @@ public final class RecoverCommand extends SetupCommand {
     }
 
     private static boolean answers(HostPort address) {
-        try (Socket socket = new Socket()) {
+        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
             socket.connect(address.resolve(), (int) TIMEOUT.toMillis());
             return true;
         } catch (IOException silent) {

@@ -4,6 +4,7 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.HttpURLConnection;
+import java.net.Proxy;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -69,8 +70,8 @@ public final class HttpMemberApi implements MemberApi {
             request.header("Content-Type", "application/json");
         }
         authorization(method, url).ifPresent(credentials -> request.header("Authorization", credentials));
-        CompletableFuture<HttpResponse<String>> sent = client(url.startsWith("https:"))
-                .sendAsync(request.build(), head -> new BoundedBodySubscriber(BODY_MAX));
+        CompletableFuture<HttpResponse<String>> sent = HttpClients.sendAsync(
+                client(url.startsWith("https:")), request.build(), head -> new BoundedBodySubscriber(BODY_MAX));
         try {
             // The request's own timeout does not cover the body.
             HttpResponse<String> response =
@@ -90,7 +91,7 @@ public final class HttpMemberApi implements MemberApi {
 
     /** Uses HttpURLConnection, because HttpClient loads more slowly and delays the JVM's exit by 0.3 s. */
     private Answer get(URI address, Duration timeout) throws IOException {
-        HttpURLConnection connection = (HttpURLConnection) address.toURL().openConnection();
+        HttpURLConnection connection = (HttpURLConnection) address.toURL().openConnection(Proxy.NO_PROXY);
         if (connection instanceof HttpsURLConnection secure) {
             secure.setSSLSocketFactory(tls().getSocketFactory());
         }

@@ -42,6 +42,7 @@ import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.net.HttpClients;
+import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 
 /**
@@ -135,7 +136,7 @@ final class ConsulHttp implements AutoCloseable {
                 .method(method, body);
         token.ifPresent(secret -> request.header("X-Consul-Token", secret));
         CompletableFuture<HttpResponse<String>> sent =
-                http.sendAsync(request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));
+                HttpClients.sendAsync(http, request.build(), BodyHandlers.ofString(StandardCharsets.UTF_8));
         Object call = new Object();
         pendingRequests.put(call, sent);
         try {
@@ -166,7 +167,7 @@ final class ConsulHttp implements AutoCloseable {
     private static URI withAddress(URI uri, DcsDeadline deadline) throws DcsException {
         HostPort named = HostPort.parse(uri.getRawAuthority(), -1);
         try {
-            InetAddress found = CompletableFuture.supplyAsync(named::resolve)
+            InetAddress found = CompletableFuture.supplyAsync(named::resolve, OwnThreads.named("consul-lookup"))
                     .get(deadline.leftNanos(), TimeUnit.NANOSECONDS)
                     .getAddress();
             if (found == null) {

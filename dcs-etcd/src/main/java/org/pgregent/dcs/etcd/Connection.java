@@ -41,7 +41,7 @@ final class Connection {
     static Connection open(Endpoint server, Endpoint address, Tls tls, Optional<EtcdSettings.Login> login, Duration ttl)
             throws DcsRefusedException {
         ClientBuilder builder = Client.builder()
-                .target("dns:///" + address.authority())
+                .target(DirectResolver.target(address))
                 .authority(server.authority())
                 .loadBalancerPolicy("pick_first")
                 .waitForReady(false)

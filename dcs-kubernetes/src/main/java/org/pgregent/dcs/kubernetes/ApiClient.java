@@ -316,8 +316,8 @@ final class ApiClient {
         }
         int used = serverIndex.get();
         List<URI> known = servers;
-        CompletableFuture<HttpResponse<T>> sent =
-                client.sendAsync(request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
+        CompletableFuture<HttpResponse<T>> sent = HttpClients.sendAsync(
+                client, request(known.get(Math.floorMod(used, known.size())) + path, method, body), handler);
         try {
             return sent.get(nanos, TimeUnit.NANOSECONDS);
         } catch (InterruptedException e) {

@@ -6,6 +6,7 @@ import java.io.OutputStream;
 import java.net.BindException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
@@ -15,6 +16,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
 
 /**
  * A TCP proxy on the loopback interface that forwards to one port and lets tests inject network faults. Unless a method
@@ -44,6 +46,7 @@ public final class TcpProxy implements AutoCloseable {
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
     private final Set<Link> silent = ConcurrentHashMap.newKeySet();
     private final Object gate = new Object();
+    private volatile BooleanSupplier deliversAnswer = () -> true;
     private boolean holding;
     private boolean closed;
     private Duration delay = Duration.ZERO;
@@ -114,7 +117,7 @@ public final class TcpProxy implements AutoCloseable {
     /** A process that another thread is just starting has a copy of the closed listener until it executes its program. */
     private Socket reserve() throws IOException, InterruptedException {
         for (int attempt = 1; ; attempt++) {
-            Socket socket = new Socket();
+            Socket socket = new Socket(Proxy.NO_PROXY);
             try {
                 socket.setReuseAddress(true);
                 socket.bind(new InetSocketAddress(LOOPBACK, port));
@@ -144,6 +147,11 @@ public final class TcpProxy implements AutoCloseable {
         silent.addAll(links);
     }
 
+    /** Runs the check before any data from the server is delivered. It may block; false resets the connection. */
+    void checkAnswers(BooleanSupplier check) {
+        deliversAnswer = check;
+    }
+
     /** Delays all data by this time in each direction. */
     public void delay(Duration by) {
         synchronized (gate) {
@@ -167,7 +175,7 @@ public final class TcpProxy implements AutoCloseable {
             while (true) {
                 Link link;
                 try {
-                    link = new Link(from.accept(), new Socket());
+                    link = new Link(from.accept(), new Socket(Proxy.NO_PROXY));
                 } catch (IOException closedByUs) {
                     return;
                 }
@@ -208,7 +216,13 @@ public final class TcpProxy implements AutoCloseable {
         try {
             for (int n = in.read(buffer); n >= 0; n = in.read(buffer)) {
                 byte[] data = Arrays.copyOf(buffer, n);
-                sender.execute(delayed(link, () -> out.write(data)));
+                sender.execute(delayed(link, () -> {
+                    if (to.equals(link.client()) && !deliversAnswer.getAsBoolean()) {
+                        end(link);
+                    } else {
+                        out.write(data);
+                    }
+                }));
             }
             sender.execute(delayed(link, to::shutdownOutput));
         } catch (IOException oneSideIsGone) {

@@ -2,6 +2,7 @@ package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.Socket;
 import java.time.Duration;
 import java.util.Collection;
@@ -82,7 +83,7 @@ final class OrderedHosts implements HostProvider {
     }
 
     private static boolean acceptsAtOnce(InetSocketAddress address) {
-        try (Socket socket = new Socket()) {
+        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
             socket.connect(address, PROBE_MILLIS);
             return true;
         } catch (IOException notNow) {

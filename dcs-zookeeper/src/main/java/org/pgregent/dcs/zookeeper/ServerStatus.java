@@ -1,6 +1,7 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
+import java.net.Proxy;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.net.UnknownHostException;
@@ -72,7 +73,7 @@ public enum ServerStatus {
         if (tls.isPresent()) {
             return tls.get().connect(server, timeoutMs);
         }
-        Socket socket = new Socket();
+        Socket socket = new Socket(Proxy.NO_PROXY);
         try {
             socket.connect(server.resolve(), timeoutMs);
             return socket;

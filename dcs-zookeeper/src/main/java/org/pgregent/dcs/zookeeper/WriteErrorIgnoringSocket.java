@@ -3,6 +3,7 @@ package org.pgregent.dcs.zookeeper;
 import java.io.FilterOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
+import java.net.Proxy;
 import java.net.Socket;
 
 /**
@@ -10,6 +11,10 @@ import java.net.Socket;
  * connection while we are still writing. The write error would keep us from reading that alert.
  */
 final class WriteErrorIgnoringSocket extends Socket {
+
+    WriteErrorIgnoringSocket() {
+        super(Proxy.NO_PROXY);
+    }
 
     @Override
     public OutputStream getOutputStream() throws IOException {

@@ -67,8 +67,8 @@ final class AgentWatcher implements Runnable {
     /** Sends a request with a time limit that, unlike {@link HttpRequest#timeout}, also covers the response body. */
     static HttpResponse<String> send(HttpClient http, HttpRequest request, Duration timeout)
             throws IOException, InterruptedException {
-        CompletableFuture<HttpResponse<String>> response = http.sendAsync(
-                request, head -> new BoundedBody<>(BodySubscribers.ofString(StandardCharsets.UTF_8), false));
+        CompletableFuture<HttpResponse<String>> response = AgentHttp.sendAsync(
+                http, request, head -> new BoundedBody<>(BodySubscribers.ofString(StandardCharsets.UTF_8), false));
         try {
             return response.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
         } catch (ExecutionException e) {
@@ -161,7 +161,8 @@ final class AgentWatcher implements Runnable {
     /** Reads the event stream until it ends. Returns false if there was no event, as with Patroni. */
     private boolean stream() throws IOException, InterruptedException {
         Lines lines = new Lines();
-        CompletableFuture<?> response = http.sendAsync(
+        CompletableFuture<?> response = AgentHttp.sendAsync(
+                http,
                 HttpRequest.newBuilder(agent.resolve("regent/topology")).build(),
                 head -> new BoundedBody<>(BodySubscribers.fromLineSubscriber(lines), true));
         response.whenComplete((result, failure) -> {

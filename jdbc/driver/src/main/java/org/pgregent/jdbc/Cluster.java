@@ -333,8 +333,7 @@ public final class Cluster implements AutoCloseable {
      */
     public static final class Builder {
         private final List<URI> seeds;
-        private final HttpClient.Builder http =
-                HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).connectTimeout(AgentWatcher.TIMEOUT);
+        private final HttpClient.Builder http = AgentHttp.builder();
         private @Nullable String authorization;
 
         private Builder(Collection<URI> restUris) {

@@ -4,7 +4,10 @@ import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.Proxy;
 import java.net.Socket;
+import java.net.SocketAddress;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.CertificateException;
@@ -66,29 +69,46 @@ final class Connector {
 
         @Override
         public Socket createSocket() {
-            Socket socket = new Socket();
+            Socket socket = new DirectSocket();
             Optional.ofNullable(CREATED.get()).ifPresent(last -> last.set(socket));
             return socket;
         }
 
         @Override
-        public Socket createSocket(String host, int port) throws IOException {
-            return new Socket(host, port);
+        public Socket createSocket(String host, int port) {
+            throw new UnsupportedOperationException("pgjdbc connects its sockets itself");
         }
 
         @Override
-        public Socket createSocket(String host, int port, InetAddress local, int localPort) throws IOException {
-            return new Socket(host, port, local, localPort);
+        public Socket createSocket(String host, int port, InetAddress local, int localPort) {
+            throw new UnsupportedOperationException("pgjdbc connects its sockets itself");
         }
 
         @Override
-        public Socket createSocket(InetAddress host, int port) throws IOException {
-            return new Socket(host, port);
+        public Socket createSocket(InetAddress host, int port) {
+            throw new UnsupportedOperationException("pgjdbc connects its sockets itself");
         }
 
         @Override
-        public Socket createSocket(InetAddress host, int port, InetAddress local, int localPort) throws IOException {
-            return new Socket(host, port, local, localPort);
+        public Socket createSocket(InetAddress host, int port, InetAddress local, int localPort) {
+            throw new UnsupportedOperationException("pgjdbc connects its sockets itself");
+        }
+    }
+
+    /** Ignores the JVM's SOCKS proxy. If one is set, pgjdbc leaves the DNS lookup to it, so that is done here. */
+    private static final class DirectSocket extends Socket {
+
+        DirectSocket() {
+            super(Proxy.NO_PROXY);
+        }
+
+        @Override
+        public void connect(SocketAddress server, int timeout) throws IOException {
+            if (server instanceof InetSocketAddress named && named.isUnresolved()) {
+                super.connect(new InetSocketAddress(named.getHostString(), named.getPort()), timeout);
+            } else {
+                super.connect(server, timeout);
+            }
         }
     }
 

@@ -27,6 +27,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.dcs.spi.net.HttpClients;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
 import org.pgregent.host.Scratch;
@@ -105,7 +106,7 @@ final class WarmUp implements Callable<Integer> {
         Thread running = new Thread(() -> run(node), "warm-up");
         running.setDaemon(true);
         running.start();
-        HttpClient client = HttpClient.newHttpClient();
+        HttpClient client = HttpClients.builder().build();
         long deadline = System.nanoTime() + TIMEOUT.toNanos();
         for (String path : List.of("/patroni", "/cluster", "/config", "/history", "/primary", "/regent/explain")) {
             URI address = URI.create("http://127.0.0.1:" + ports.get(0) + path);

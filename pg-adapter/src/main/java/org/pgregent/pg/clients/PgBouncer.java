@@ -12,12 +12,12 @@ import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
@@ -103,7 +103,7 @@ final class PgBouncer implements AutoCloseable {
         try {
             if (pausing.isPresent()) {
                 // Closing a TLS socket can block, so do not do that on the caller's thread.
-                pausing.get().abort(ForkJoinPool.commonPool());
+                pausing.get().abort(OwnThreads.named("pooler-abort"));
             }
         } catch (SQLException e) {
             LOG.warn("Could not abort the wait for pooler {}: {}", config.console(), Connections.oneLine(e));

@@ -14,6 +14,7 @@ import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
@@ -122,15 +123,15 @@ public final class PgClients implements Clients, AutoCloseable {
                     .filter(Objects::nonNull)
                     .toList();
         }
-        return listed.parallelStream()
-                .flatMap(pooler -> pooler.consoleProblem().stream())
+        return OwnThreads.map("pooler-check", listed, PgBouncer::consoleProblem).stream()
+                .flatMap(Optional::stream)
                 .toList();
     }
 
     /** Connects to each pooler, and returns a sentence for each reason why a drain would not protect its clients. */
     public List<String> poolerProblems() {
-        return all().parallelStream()
-                .flatMap(pooler -> pooler.problem().stream())
+        return OwnThreads.map("pooler-check", all(), PgBouncer::problem).stream()
+                .flatMap(Optional::stream)
                 .toList();
     }
 

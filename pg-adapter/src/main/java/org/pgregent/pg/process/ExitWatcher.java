@@ -2,14 +2,15 @@ package org.pgregent.pg.process;
 
 import java.io.UncheckedIOException;
 import java.util.HashSet;
+import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects the exit of the postmaster. If this JVM has started it, the watcher sleeps until it exits. Otherwise it polls
- * every 100 ms, because {@code ProcessHandle.onExit} would then poll at intervals of up to 5 s.
+ * Detects the exit of the postmaster. If this agent has started it, the watcher sleeps until it exits. Otherwise it polls
+ * every 100 ms. {@code ProcessHandle.onExit} would poll at intervals of up to 5 s, and needs the common pool.
  */
 final class ExitWatcher implements AutoCloseable {
 
@@ -17,10 +18,13 @@ final class ExitWatcher implements AutoCloseable {
     private static final long POLL_MILLIS = 100;
     private static final long ORPHAN_POLL_MILLIS = 20;
 
+    /** The wait for a child ends as soon as it exits. This limit only lets the thread notice {@link #close}. */
+    private static final long CHILD_WAIT_SECONDS = 2;
+
     private final ServerProcesses processes;
     private final Thread thread;
     private ProcFs.Stat watched;
-    private CompletableFuture<?> childExit = CompletableFuture.completedFuture(null);
+    private Optional<Process> child = Optional.empty();
     private Runnable hint = () -> {};
     private boolean closed;
 
@@ -35,22 +39,16 @@ final class ExitWatcher implements AutoCloseable {
         hint = newHint;
     }
 
-    @SuppressWarnings("FutureReturnValueIgnored") // wakeUp cannot fail.
+    /** Announces a postmaster that this agent has started, so that it need not be polled. */
+    synchronized void started(Process postmaster) {
+        child = Optional.of(postmaster);
+    }
+
     synchronized void watch(ProcFs.Stat postmaster) {
         if (watched == null || watched.pid() != postmaster.pid() || watched.startTicks() != postmaster.startTicks()) {
             watched = postmaster;
-            childExit = ProcessHandle.of(postmaster.pid())
-                    .filter(child ->
-                            postmaster.parent() == ProcessHandle.current().pid())
-                    .map(ProcessHandle::onExit)
-                    .orElse(CompletableFuture.completedFuture(null));
-            childExit.whenComplete((exited, failure) -> wakeUp());
             notifyAll();
         }
-    }
-
-    private synchronized void wakeUp() {
-        notifyAll();
     }
 
     @Override
@@ -62,6 +60,10 @@ final class ExitWatcher implements AutoCloseable {
     private void run() {
         try {
             for (ProcFs.Stat postmaster = next(); postmaster != null; postmaster = next()) {
+                Optional<Process> own = asChild(postmaster);
+                if (own.isPresent()) {
+                    own.get().waitFor(CHILD_WAIT_SECONDS, TimeUnit.SECONDS);
+                }
                 if (!ProcFs.isAlive(postmaster)) {
                     handleExit(postmaster);
                 }
@@ -71,11 +73,19 @@ final class ExitWatcher implements AutoCloseable {
         }
     }
 
-    /** Sleeps for one polling interval, then until there is a postmaster that may have exited. Null after close(). */
+    private synchronized Optional<Process> asChild(ProcFs.Stat postmaster) {
+        return child.filter(process -> process.pid() == postmaster.pid());
+    }
+
+    /** Sleeps for one polling interval unless a child is running, then until there is a postmaster. Null after close(). */
     @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {
-        wait(POLL_MILLIS);
-        while ((watched == null || !childExit.isDone()) && !closed) {
+        boolean childRuns =
+                watched != null && asChild(watched).map(Process::isAlive).orElse(false);
+        if (!childRuns) {
+            wait(POLL_MILLIS);
+        }
+        while (watched == null && !closed) {
             wait();
         }
         return closed ? null : watched;
@@ -85,7 +95,7 @@ final class ExitWatcher implements AutoCloseable {
     private void handleExit(ProcFs.Stat postmaster) throws InterruptedException {
         Runnable listener;
         synchronized (this) {
-            if (watched != postmaster) {
+            if (watched != postmaster || closed) {
                 return;
             }
             watched = null;

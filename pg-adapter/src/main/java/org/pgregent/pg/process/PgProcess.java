@@ -174,6 +174,7 @@ public final class PgProcess implements AutoCloseable {
         ChildEnvironment.cleanForServer(builder.environment());
         try {
             Process process = builder.start();
+            watcher.started(process);
             ProcFs.stat(process.pid()).ifPresent(this::remember);
             LOG.info("postmaster pid={}", process.pid());
         } catch (IOException e) {

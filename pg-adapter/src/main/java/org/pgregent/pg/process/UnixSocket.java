@@ -3,6 +3,7 @@ package org.pgregent.pg.process;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
+import java.net.Proxy;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
 import java.nio.ByteBuffer;
@@ -22,6 +23,7 @@ final class UnixSocket extends Socket {
     private volatile int timeoutMillis;
 
     UnixSocket(SocketChannel channel) throws IOException {
+        super(Proxy.NO_PROXY);
         this.channel = channel;
         channel.configureBlocking(false);
         this.readable = Selector.open();

@@ -15,13 +15,13 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Properties;
-import java.util.concurrent.ForkJoinPool;
 import java.util.logging.LogRecord;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.pg.config.CleartextAuth;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
@@ -257,7 +257,7 @@ public final class Connections {
                 boolean anonymous = "08001".equals(e.getSQLState())
                         && !String.valueOf(e.getMessage())
                                 .contains(":" + addresses.get(0).port());
-                throw anonymous && !properties.containsKey("socketFactory")
+                throw anonymous && !properties.containsKey("socketFactoryArg")
                         ? new SQLException(addresses.get(0) + ": " + e.getMessage(), e.getSQLState(), e.getCause())
                         : e;
             }
@@ -312,6 +312,7 @@ public final class Connections {
                 properties.setProperty(KEYS.get(key), value);
             }
         });
+        DirectSocketFactory.use(properties);
         PemKeySocketFactory.configure(properties, System.getenv());
         return properties;
     }
@@ -319,7 +320,7 @@ public final class Connections {
     /** Closes a connection without waiting for the server. */
     public static void discard(Connection connection) {
         try {
-            connection.abort(ForkJoinPool.commonPool());
+            connection.abort(OwnThreads.named("sql-abort"));
         } catch (SQLException e) {
             LoggerFactory.getLogger(Connections.class).debug("Could not close a connection", e);
         }

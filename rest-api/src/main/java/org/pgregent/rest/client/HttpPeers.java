@@ -83,7 +83,7 @@ public final class HttpPeers implements Peers {
         try {
             TlsClient now = tlsClient;
             request(URI.create(apiUrl).resolve("/liveness").toString(), PROBE_TIMEOUT)
-                    .thenCompose(request -> now.client().sendAsync(request, BodyHandlers.discarding()))
+                    .thenCompose(request -> send(now.client(), request, BodyHandlers.discarding(), PROBE_TIMEOUT))
                     .get(PROBE_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
             return true;
         } catch (InterruptedException e) {
@@ -206,10 +206,13 @@ public final class HttpPeers implements Peers {
     /** Sends the request with a timeout that, unlike HttpClient's own, also covers reading the response body. */
     private static CompletableFuture<HttpResponse<String>> send(
             HttpClient client, HttpRequest request, Duration timeout) {
-        CompletableFuture<HttpResponse<String>> sent = client.sendAsync(
-                request,
-                head -> new BoundedBodySubscriber(
-                        request.uri().getPath().endsWith(GenerationApi.PATH) ? PIECE_MAX : BODY_MAX));
+        int maxBytes = request.uri().getPath().endsWith(GenerationApi.PATH) ? PIECE_MAX : BODY_MAX;
+        return send(client, request, head -> new BoundedBodySubscriber(maxBytes), timeout);
+    }
+
+    private static <T> CompletableFuture<HttpResponse<T>> send(
+            HttpClient client, HttpRequest request, HttpResponse.BodyHandler<T> handler, Duration timeout) {
+        CompletableFuture<HttpResponse<T>> sent = HttpClients.sendAsync(client, request, handler);
         return sent.copy()
                 .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
                 .whenComplete((response, failure) -> sent.cancel(true));

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -23,6 +24,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsSnapshot;
+import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.dcs.testkit.TcpProxy;
@@ -262,7 +264,10 @@ final class ClusterProcess {
                 LocalProcesses.signal("QUIT", postmaster.get().pid());
             }
         }
-        agents.values().parallelStream().forEach(PgRegent::close);
+        CompletableFuture.allOf(agents.values().stream()
+                        .map(agent -> CompletableFuture.runAsync(agent::close, OwnThreads.named("close-agent")))
+                        .toArray(CompletableFuture[]::new))
+                .join();
         LocalProcesses.killAll(directory, dataDirectories);
         Scratch.delete(directory);
     }

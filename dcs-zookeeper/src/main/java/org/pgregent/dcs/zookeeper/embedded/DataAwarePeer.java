@@ -111,6 +111,7 @@ final class DataAwarePeer extends QuorumPeer {
     /** Notes the servers' addresses for the gates, whose threads must not wait for ZooKeeper's locks or for DNS. */
     void noteAddresses() {
         if (getQuorumVerifier() != null) {
+            QuorumProxyBypass.exempt(getView().values());
             addresses = getView().values().stream()
                     .flatMap(server -> server.electionAddr.getAllAddresses().stream())
                     .filter(address -> !address.isUnresolved())

@@ -8,6 +8,7 @@ import java.io.OutputStream;
 import java.io.SequenceInputStream;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
+import java.net.Proxy;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketAddress;
@@ -139,6 +140,7 @@ final class PeerPortGate {
         private final byte[] greeting;
 
         Greeted(Socket socket, byte[] greeting) {
+            super(Proxy.NO_PROXY);
             this.socket = socket;
             this.greeting = greeting;
         }

@@ -11,6 +11,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.host.LocalProcesses;
 import org.pgregent.pg.process.DiskSpace;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -116,7 +117,7 @@ final class VolumeLock implements AutoCloseable {
                 return Optional.of(shell);
             }
             shell.getOutputStream().close();
-            if (shell.onExit().join().exitValue() == EXIT_LOCK_BUSY) {
+            if (LocalProcesses.exitCode(shell) == EXIT_LOCK_BUSY) {
                 return Optional.empty();
             }
             throw new ConfigException("cannot lock " + directory + ": " + answer);

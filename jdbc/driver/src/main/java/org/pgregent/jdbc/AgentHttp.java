@@ -1,0 +1,46 @@
+package org.pgregent.jdbc;
+
+import java.io.IOException;
+import java.net.http.HttpClient;
+import java.net.http.HttpRequest;
+import java.net.http.HttpResponse;
+import java.util.concurrent.CompletableFuture;
+
+/** Keeps the requests to the agents independent of the application's proxy and of its use of the common pool. */
+final class AgentHttp {
+
+    private AgentHttp() {}
+
+    static HttpClient.Builder builder() {
+        return HttpClient.newBuilder()
+                .version(HttpClient.Version.HTTP_1_1)
+                .proxy(HttpClient.Builder.NO_PROXY)
+                .connectTimeout(AgentWatcher.TIMEOUT);
+    }
+
+    /**
+     * Replaces {@link HttpClient#sendAsync}, which completes its future in the common pool even if the client has its
+     * own executor. Canceling the future aborts the request.
+     */
+    static <T> CompletableFuture<HttpResponse<T>> sendAsync(
+            HttpClient client, HttpRequest request, HttpResponse.BodyHandler<T> handler) {
+        CompletableFuture<HttpResponse<T>> response = new CompletableFuture<>();
+        Thread sender = Cluster.daemon("http-request", () -> {
+            try {
+                response.complete(client.send(request, handler));
+            } catch (IOException e) {
+                // send() wraps the failure in a less specific copy.
+                response.completeExceptionally(e.getCause() == null ? e : e.getCause());
+            } catch (InterruptedException | RuntimeException e) {
+                response.completeExceptionally(e);
+            }
+        });
+        sender.start();
+        response.whenComplete((result, failure) -> {
+            if (response.isCancelled()) {
+                sender.interrupt();
+            }
+        });
+        return response;
+    }
+}
