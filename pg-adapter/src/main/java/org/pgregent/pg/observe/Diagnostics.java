@@ -148,6 +148,11 @@ public final class Diagnostics {
         }
     }
 
+    /** Returns whether the local server receives new WAL from that server within half of the timeout. */
+    public boolean receivesWalFrom(Upstream sender, Duration timeout) {
+        return WalArrival.isSeen(sql, sender, timeout);
+    }
+
     /** Returns a sentence for each setting that the agent has dropped or corrected. */
     public List<String> ignoredSettings() {
         return files.warnings();

@@ -17,6 +17,7 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.pg.observe.CommitProbe;
@@ -207,13 +208,26 @@ public final class Health {
     /** PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time. */
     private CompletableFuture<Optional<State>> askServer(
             MemberView member, CompletableFuture<Optional<NodeReport>> agent) {
-        return agent.copy()
+        CompletableFuture<Optional<State>> reported = agent.copy()
                 .completeOnTimeout(
                         Optional.empty(), MEMBER_TIMEOUT.minus(QUERY_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS)
-                .thenApplyAsync(
-                        report -> report.flatMap(NodeReport::commits).or(() -> member.asUpstream()
-                                .flatMap(server -> diagnostics.stateOf(server, QUERY_TIMEOUT))),
+                .thenApply(report -> report.flatMap(NodeReport::commits));
+        CompletableFuture<Optional<State>> queried = reported.thenApplyAsync(
+                        state -> state.or(() ->
+                                member.asUpstream().flatMap(server -> diagnostics.stateOf(server, QUERY_TIMEOUT))),
                         BackgroundCheck.THREADS)
                 .completeOnTimeout(Optional.of(State.STOPPED), MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        // A primary whose WAL keeps arriving here is running, even if this agent cannot connect to it.
+        CompletableFuture<Boolean> sendsWal = reported.thenApplyAsync(
+                        state -> state.isEmpty() && isPrimaryThatSendsWal(member), BackgroundCheck.THREADS)
+                .completeOnTimeout(false, MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+        return queried.thenCombine(sendsWal, (state, sends) -> sends ? Optional.of(State.COMMITS) : state);
+    }
+
+    private boolean isPrimaryThatSendsWal(MemberView member) {
+        Optional<Upstream> server = member.asUpstream();
+        return member.reportsPrimary()
+                && server.isPresent()
+                && diagnostics.receivesWalFrom(server.get(), QUERY_TIMEOUT);
     }
 }

@@ -49,9 +49,7 @@ record Survey(
                 .activeSync()
                 .filter(key -> key.isLeader(name)
                         && !key.voters().isEmpty()
-                        && key.voters().stream()
-                                .map(NodeName::describing)
-                                .allMatch(voter -> silent.contains(voter) && servers.get(voter) == State.STOPPED))
+                        && key.voters().stream().map(NodeName::describing).allMatch(this::isLostStandby))
                 .isPresent();
         if (lostItsStandbys
                 && servers.get(name) == State.COMMITS
@@ -69,6 +67,14 @@ record Survey(
                         .map(member ->
                                 member.reportsPrimary() && cluster().isLeader(name) ? State.COMMITS : State.STANDBY)
                         .orElse(State.STOPPED));
+    }
+
+    /** A standby whose member key says that it streams is not lost merely because this agent cannot reach it. */
+    private boolean isLostStandby(NodeName name) {
+        boolean unreachable = silent.contains(name) && servers.get(name) == State.STOPPED;
+        boolean reportsStreaming =
+                hasDcs() && cluster().member(name).map(Survey::streams).orElse(false);
+        return unreachable && !reportsStreaming;
     }
 
     /** Returns the nodes that commit or, in a standby cluster, the running standby leader. */
