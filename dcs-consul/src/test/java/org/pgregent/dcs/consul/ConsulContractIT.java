@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.EnumSet;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
@@ -11,6 +12,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 
 /** Runs the DCS contract tests against a cluster of three Consul servers. */
 @Tag("ci")
@@ -61,6 +63,11 @@ class ConsulContractIT extends DcsContract {
         @Override
         public Dcs connectToCutOffServer(String node) throws Exception {
             return consul.connect(0, node, ttl());
+        }
+
+        @Override
+        public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+            return consul.connect(Map.of("host", "127.0.0.1:" + lossy.portTo(consul.port(0))), node, ttl());
         }
 
         @Override

@@ -12,6 +12,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests against a cluster of three etcd servers. */
@@ -73,6 +74,12 @@ class EtcdContractIT extends DcsContract {
             section.put("host", cluster.hosts().get(cluster.awaitLeader()));
             section.put("use_proxies", true);
             return connect(node, section);
+        }
+
+        @Override
+        public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+            int port = lossy.portTo(cluster.clientProxies().get(0).port());
+            return connect(node, Map.of("host", "127.0.0.1:" + port, "use_proxies", true));
         }
 
         @Override

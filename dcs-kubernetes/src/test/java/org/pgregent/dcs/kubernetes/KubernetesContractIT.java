@@ -13,6 +13,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests against a real Kubernetes API server, storing the keys in Endpoints objects. */
@@ -40,7 +41,13 @@ class KubernetesContractIT extends DcsContract {
 
             @Override
             public Set<Ability> abilities() {
-                return Set.of(Ability.OUTAGE, Ability.FREEZE, Ability.RESTART, Ability.ATOMIC_READ, Ability.CUT_OFF);
+                return Set.of(
+                        Ability.OUTAGE,
+                        Ability.FREEZE,
+                        Ability.RESTART,
+                        Ability.ATOMIC_READ,
+                        Ability.CUT_OFF,
+                        Ability.LOSE_ANSWERS);
             }
 
             @Override
@@ -64,6 +71,10 @@ class KubernetesContractIT extends DcsContract {
              */
             @Override
             public Dcs connect(String node) throws Exception {
+                return connectWith(access, node);
+            }
+
+            private Dcs connectWith(ApiAccess route, String node) throws Exception {
                 String test = node.substring("n1-".length());
                 if (tests.add(test)) {
                     for (int i = 1; i <= 3; i++) {
@@ -72,7 +83,7 @@ class KubernetesContractIT extends DcsContract {
                 }
                 OwnPod pod = new OwnPod(node, Files.createDirectories(directory.resolve(node)), Optional.empty());
                 return new KubernetesDcs(
-                        new ApiClient(access, settings), new AnyKeyLayout(settings, pod), pod, Duration.ofSeconds(30));
+                        new ApiClient(route, settings), new AnyKeyLayout(settings, pod), pod, Duration.ofSeconds(30));
             }
 
             @Override
@@ -88,6 +99,13 @@ class KubernetesContractIT extends DcsContract {
             @Override
             public void rejoinQuorum() throws Exception {
                 server.etcd().thaw();
+            }
+
+            @Override
+            public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+                String url = "https://127.0.0.1:" + lossy.portTo(server.port());
+                KubernetesSettings detour = KubernetesSettings.parse(Map.of("kubeconfig", server.kubeconfig(url)));
+                return connectWith(ApiAccess.find(detour, Map.of(), directory), node);
             }
 
             @Override

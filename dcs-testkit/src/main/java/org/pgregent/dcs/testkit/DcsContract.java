@@ -3,6 +3,7 @@ package org.pgregent.dcs.testkit;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.net.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -375,6 +376,20 @@ public abstract class DcsContract extends DcsFaultContract {
         Duration settle = Duration.ofMillis(300);
         TimeUnit.MILLISECONDS.sleep(settle.toMillis());
         assertThat(hints.get()).isEqualTo(before);
+    }
+
+    /** An application that embeds the agent must not be able to cost it its lease. */
+    @Test
+    @SuppressWarnings("try")
+    void needsNeitherTheCommonPoolNorTheHttpProxyOfTheJvm() throws Exception {
+        try (HostApplication busy = HostApplication.blockingTheCommonPool();
+                HostApplication proxied = HostApplication.withProxy(Proxy.Type.HTTP)) {
+            Dcs dcs = connect("n1");
+            Lease lease = grant(dcs);
+            written(put(dcs, "a", "1", Expect.absent(), lease));
+            assertThat(renew(dcs, lease)).isTrue();
+            assertThat(text(dcs, "a")).contains("1");
+        }
     }
 
     @Test

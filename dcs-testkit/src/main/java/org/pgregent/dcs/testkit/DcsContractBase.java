@@ -91,6 +91,10 @@ abstract class DcsContractBase {
         return closeAfterTest(fixture.connectToCutOffServer(node + "-" + base.substring(base.lastIndexOf('/') + 1)));
     }
 
+    final Dcs connectThrough(LossyNetwork network, String node) throws Exception {
+        return closeAfterTest(fixture.connectThrough(network, node + "-" + base.substring(base.lastIndexOf('/') + 1)));
+    }
+
     private Dcs closeAfterTest(Dcs dcs) {
         connections.add(dcs);
         return dcs;
@@ -169,7 +173,7 @@ abstract class DcsContractBase {
         return put(dcs, name, value, expect, Optional.empty());
     }
 
-    private WriteResult put(Dcs dcs, String name, byte[] value, Expect expect, Optional<Lease> lease)
+    final WriteResult put(Dcs dcs, String name, byte[] value, Expect expect, Optional<Lease> lease)
             throws DcsException {
         return writeAndResolve(() -> dcs.put(key(name), value, expect, lease, CALL_TIMEOUT), () -> entry(dcs, name)
                 .filter(now -> Arrays.equals(now.value(), value))

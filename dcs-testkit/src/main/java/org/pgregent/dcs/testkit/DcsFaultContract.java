@@ -24,7 +24,7 @@ import org.pgregent.dcs.spi.WriteResult;
 import org.pgregent.dcs.testkit.DcsFixture.Ability;
 
 /** The contract tests for a DCS that is unresponsive, is unreachable, restarts or has lost its quorum. */
-abstract class DcsFaultContract extends DcsLeaseContract {
+abstract class DcsFaultContract extends DcsAtomicityContract {
 
     private static final Duration SHORT_TIMEOUT = Duration.ofMillis(800);
 
@@ -388,6 +388,12 @@ abstract class DcsFaultContract extends DcsLeaseContract {
         }
         if (!fixture.abilities().contains(Ability.CUT_OFF)) {
             assertThat(outcomeOf(asCall(fixture::cutOffFromQuorum)).failure().orElseThrow())
+                    .isInstanceOf(UnsupportedOperationException.class);
+        }
+        if (!fixture.abilities().contains(Ability.LOSE_ANSWERS)) {
+            assertThat(outcomeOf(() -> connectThrough(new LossyNetwork(), "n1"))
+                            .failure()
+                            .orElseThrow())
                     .isInstanceOf(UnsupportedOperationException.class);
         }
         if (!fixture.abilities().contains(Ability.RESTART)) {

@@ -31,7 +31,9 @@ public interface DcsFixture extends AutoCloseable {
          * If a node reconnects, as after an agent restart, {@link Dcs#grant} returns the lease that the node held on
          * its previous connection instead of a new lease.
          */
-        RESUMES_PREVIOUS_LEASE
+        RESUMES_PREVIOUS_LEASE,
+        /** The fixture implements {@link #connectThrough}. */
+        LOSE_ANSWERS
     }
 
     Set<Ability> abilities();
@@ -60,6 +62,11 @@ public interface DcsFixture extends AutoCloseable {
     /** Opens a connection that uses only the server that {@link #cutOffFromQuorum} isolates. */
     default Dcs connectToCutOffServer(String node) throws Exception {
         throw new UnsupportedOperationException("this fixture cannot isolate a DCS server from its quorum");
+    }
+
+    /** Opens a connection that reaches the servers only at ports from {@link LossyNetwork#portTo}. */
+    default Dcs connectThrough(LossyNetwork network, String node) throws Exception {
+        throw new UnsupportedOperationException("this fixture cannot lose the answers of the DCS");
     }
 
     /** Makes all servers unreachable and breaks their connections. */

@@ -4,6 +4,8 @@ import java.time.Duration;
 import java.util.EnumSet;
 import java.util.Set;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.DcsIndeterminateException;
+import org.pgregent.dcs.spi.WriteResult;
 
 /** Runs the contract tests on the in-memory DCS, which the simulator uses and which must behave like a real DCS. */
 class MemoryDcsTest extends DcsContract {
@@ -13,7 +15,7 @@ class MemoryDcsTest extends DcsContract {
         return new MemoryFixture(new MemoryDcsServer(System::nanoTime, Duration.ofMillis(100)));
     }
 
-    private static final class MemoryFixture implements DcsFixture {
+    static class MemoryFixture implements DcsFixture {
 
         private final MemoryDcsServer server;
         private final FaultyDcs.Network network = new FaultyDcs.Network();
@@ -24,7 +26,8 @@ class MemoryDcsTest extends DcsContract {
 
         @Override
         public Set<Ability> abilities() {
-            return EnumSet.of(Ability.OUTAGE, Ability.FREEZE, Ability.CUT_OFF, Ability.ATOMIC_READ);
+            return EnumSet.of(
+                    Ability.OUTAGE, Ability.FREEZE, Ability.CUT_OFF, Ability.ATOMIC_READ, Ability.LOSE_ANSWERS);
         }
 
         @Override
@@ -50,6 +53,17 @@ class MemoryDcsTest extends DcsContract {
         @Override
         public Dcs connectToCutOffServer(String node) {
             return new FaultyDcs(new MemoryDcs(server), network, true);
+        }
+
+        @Override
+        public Dcs connectThrough(LossyNetwork lossy, String node) {
+            return new InterceptedDcs(new MemoryDcs(server), request -> {
+                WriteResult result = request.send();
+                if (lossy.losesAnswer()) {
+                    throw new DcsIndeterminateException("the answer was lost");
+                }
+                return result;
+            });
         }
 
         @Override

@@ -13,6 +13,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
@@ -67,8 +68,12 @@ final class ExternalFixture implements DcsFixture {
     }
 
     private Dcs connect(String node, List<TcpProxy> proxies) throws DcsException, IOException {
-        List<String> hosts = new ArrayList<>(
-                proxies.stream().map(proxy -> "127.0.0.1:" + proxy.port()).toList());
+        return connectToPorts(node, proxies.stream().map(TcpProxy::port).toList());
+    }
+
+    private Dcs connectToPorts(String node, List<Integer> ports) throws DcsException, IOException {
+        List<String> hosts =
+                new ArrayList<>(ports.stream().map(port -> "127.0.0.1:" + port).toList());
         int last = hosts.size() - 1;
         hosts.set(last, hosts.get(last) + chroot);
         Map<String, Object> section = new TreeMap<>(settings);
@@ -90,6 +95,11 @@ final class ExternalFixture implements DcsFixture {
     @Override
     public Dcs connectToCutOffServer(String node) throws Exception {
         return connect(node, network.subList(0, 1));
+    }
+
+    @Override
+    public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+        return connectToPorts(node, List.of(lossy.portTo(network.get(0).port())));
     }
 
     @Override

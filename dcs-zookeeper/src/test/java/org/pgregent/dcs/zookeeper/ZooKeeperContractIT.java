@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Tag;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
 /** Runs the DCS contract tests against three embedded ZooKeeper servers with a shared secret. */
@@ -56,6 +57,11 @@ class ZooKeeperContractIT extends DcsContract {
         @Override
         public Dcs connectToCutOffServer(String node) throws Exception {
             return ensemble.connect(node, ttl(), 1);
+        }
+
+        @Override
+        public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+            return ensemble.connectThrough(lossy, node, ttl());
         }
 
         @Override

@@ -33,6 +33,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.SettingsReader;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.WaitTimedOut;
@@ -339,6 +340,11 @@ public final class Ensemble implements AutoCloseable {
             hosts.add(client(id));
         }
         return new ZooKeeperDcs(settings(hosts), stateDir(node), ttl);
+    }
+
+    public Dcs connectThrough(LossyNetwork network, String node, Duration ttl) throws DcsException, IOException {
+        HostPort proxy = new HostPort("127.0.0.1", network.portTo(client(1).port()));
+        return new ZooKeeperDcs(settings(List.of(proxy)), stateDir(node), ttl);
     }
 
     ZooKeeperSettings settings(List<HostPort> hosts) throws DcsException {

@@ -12,6 +12,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.testkit.DcsContract;
 import org.pgregent.dcs.testkit.DcsFixture;
+import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.testkit.TcpProxy;
 
 /** Runs the DCS contract tests on a real PostgreSQL server, behind a proxy that simulates network faults. */
@@ -35,7 +36,8 @@ class PostgresTableContractIT extends DcsContract {
          */
         @Override
         public Set<Ability> abilities() {
-            return EnumSet.of(Ability.OUTAGE, Ability.FREEZE, Ability.RESTART, Ability.ATOMIC_READ);
+            return EnumSet.of(
+                    Ability.OUTAGE, Ability.FREEZE, Ability.RESTART, Ability.ATOMIC_READ, Ability.LOSE_ANSWERS);
         }
 
         @Override
@@ -55,9 +57,17 @@ class PostgresTableContractIT extends DcsContract {
 
         @Override
         public Dcs connect(String node) throws Exception {
+            return connectToPort(network.port(), node);
+        }
+
+        private Dcs connectToPort(int port, String node) throws Exception {
             return new PostgresTableProvider()
-                    .connect(new DcsConfig(
-                            "postgres_table", TableServer.settings(network.port()), node, stateDirectory, ttl()));
+                    .connect(new DcsConfig("postgres_table", TableServer.settings(port), node, stateDirectory, ttl()));
+        }
+
+        @Override
+        public Dcs connectThrough(LossyNetwork lossy, String node) throws Exception {
+            return connectToPort(lossy.portTo(server.port()), node);
         }
 
         @Override
