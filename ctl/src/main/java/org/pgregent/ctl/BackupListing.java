@@ -49,11 +49,13 @@ final class BackupListing {
     }
 
     /** Says how a replacement of the cluster's data is undone, given the last record of the replaced primary. */
-    static String wayBack(BackupList list, Optional<WalEnd> shutdown) {
-        if (shutdown.isPresent() && list.ranges().stream().anyMatch(range -> endsAt(range, shutdown.get()))) {
-            return "To undo this, with every commit up to the replacement: "
-                    + "sudo regentctl restore --replace-cluster --to latest --timeline "
-                    + shutdown.get().timeline();
+    static String wayBack(List<Range> ranges, Optional<WalEnd> shutdown) {
+        for (Range range : ranges) {
+            if (shutdown.isPresent() && endsAt(range, shutdown.get())) {
+                // The label keeps the command's meaning after a major upgrade, when the timelines begin again.
+                return "To undo this, with every commit up to the replacement: sudo regentctl restore --replace-cluster"
+                        + " --to latest --timeline " + range.timeline() + " --set " + range.lastBackup();
+            }
         }
         return "WARNING: The last commits before the replacement may be only in the old data directories. "
                 + "'regentctl backup list' shows what the archive has.";

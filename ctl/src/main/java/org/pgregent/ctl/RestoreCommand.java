@@ -1,5 +1,6 @@
 package org.pgregent.ctl;
 
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -144,8 +145,18 @@ final class RestoreCommand extends CtlCommand {
                         "The cluster runs on the restored data. When you no longer need the former data, run 'regentctl restore --discard-former'.");
         terminal().println("New commits can be restored only from the next backup on.");
         BackupAgent leader = BackupAgent.leader(this, lastKnownState(name));
-        terminal().println(BackupListing.wayBack(leader.ask("list", BackupList.class), done.shutdownCheckpoint()));
+        terminal().println(BackupListing.wayBack(ranges(leader), done.shutdownCheckpoint()));
         leader.run("backup", Map.of());
+    }
+
+    /** The cluster is replaced already, so a failure must not make the operator repeat the command. */
+    private List<BackupList.Range> ranges(BackupAgent leader) {
+        try {
+            return leader.ask("list", BackupList.class).ranges();
+        } catch (CtlException e) {
+            terminal().printError("Warning: the repository could not be listed; 'regentctl backup list' says why.");
+            return List.of();
+        }
     }
 
     private void explain(ClusterState state, BackupAgent agent) throws CtlException {

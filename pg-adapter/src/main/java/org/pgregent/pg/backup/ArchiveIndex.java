@@ -3,6 +3,7 @@ package org.pgregent.pg.backup;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -35,8 +36,10 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
      * @param end the end of the last segment
      * @param until no commit before that end is later
      * @param missing the next segment, if the history goes on after it
+     * @param fork where the history leaves an ancestor in the missing segment, if the ancestor's version of that segment
+     *     is archived. PostgreSQL would replay that version instead, with commits that the history does not have
      */
-    record Reach(Lsn end, Instant until, Optional<String> missing) {}
+    record Reach(Lsn end, Instant until, Optional<String> missing, Optional<Lsn> fork) {}
 
     /** Returns the timelines that have segments, in ascending order. */
     List<Timeline> timelines() {
@@ -128,13 +131,22 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
             while (next < end) {
                 Optional<Run> run = runWith(line.timeline(), next);
                 if (run.isEmpty()) {
-                    return new Reach(segments.startOf(next), until, Optional.of(segments.name(line.timeline(), next)));
+                    String missing = segments.name(line.timeline(), next);
+                    return new Reach(segments.startOf(next), until, Optional.of(missing), forkIn(next, tip));
                 }
                 next = Math.min(end, run.get().last() + 1);
                 until = Collections.max(List.of(until, run.get().lastArchived()));
             }
         }
-        return new Reach(segments.startOf(next), until, Optional.empty());
+        return new Reach(segments.startOf(next), until, Optional.empty(), Optional.empty());
+    }
+
+    private Optional<Lsn> forkIn(long segment, Timeline tip) {
+        return ancestors(tip).stream()
+                .filter(line -> segments.numberOf(line.switchPoint()) == segment)
+                .filter(line -> runWith(line.timeline(), segment).isPresent())
+                .map(HistoryLine::switchPoint)
+                .max(Comparator.naturalOrder());
     }
 
     private Optional<Run> runWith(Timeline timeline, long segment) {

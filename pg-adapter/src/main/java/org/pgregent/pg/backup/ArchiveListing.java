@@ -53,6 +53,18 @@ final class ArchiveListing {
         return listing.index();
     }
 
+    /** Returns {@link ArchiveIndex#highestTimeline} without listing the segments, which can take minutes. Blocks. */
+    static long highestTimeline(PgBackRest program, BackupCatalog database)
+            throws PostgresException, InterruptedException {
+        ArchiveListing listing = new ArchiveListing(program, database);
+        return listing.output("repo-ls", listing.directory)
+                .lines()
+                .filter(name -> name.matches("(?!0{8})[0-9A-F]{8}.*"))
+                .mapToLong(name -> WalSegments.timelineOf(name).number())
+                .max()
+                .orElse(1);
+    }
+
     private synchronized void add(String path) {
         Matcher file = SEGMENT.matcher(path);
         if (!file.matches()) {

@@ -34,6 +34,12 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
     /** Recovers to the time of the request, or as far as the archive goes. The server then runs and accepts writes. */
     RestorePlan.Outcome toRequestedTime() throws PostgresException, IOException, InterruptedException {
         prepare();
+        if (plan.fork().isPresent()) {
+            if (!recover("--recovery_target_lsn=" + plan.fork().get(), "--recovery_target_inclusive=off")) {
+                throw failure();
+            }
+            return new RestorePlan.Outcome(server.endOfRecovery(), lastTransaction(), false);
+        }
         Optional<Instant> time = plan.request().time();
         // PostgreSQL recognizes a time only by a later commit, and exits if there is none. It then goes on without a
         // target, and the plan judges whether it has ended in the right place.

@@ -138,10 +138,14 @@ public record BackupCatalog(
     }
 
     /** A timeline that the cluster has never had belongs to a copy of it. */
-    static boolean isForeign(Backup backup, ClusterView cluster) {
+    private static boolean isForeign(Backup backup, ClusterView cluster) {
         return highestTimelineOf(cluster)
                 .filter(own -> own.isBefore(backup.timeline()))
                 .isPresent();
+    }
+
+    BackupCatalog foreignTo(ClusterView cluster) {
+        return keeping(backup -> isOf(cluster) && isForeign(backup, cluster));
     }
 
     /** Whether this is the database that the cluster has now. */
@@ -194,7 +198,20 @@ public record BackupCatalog(
                     "the backup is of version %s, from before the last change of the major version: %s"
                             .formatted(found.version, RestorePlan.ACCEPT_GAP));
         }
+        // Without --accept-gap, only a time from before the return can be reached.
+        if (hasDiscarded(found) && request.acceptGap() && request.set().isEmpty()) {
+            throw new PostgresException("the last backup before that time is of version " + found.version
+                    + ", which 'regentctl upgrade --back' has discarded: name a backup with --set, or use --to latest");
+        }
         return found;
+    }
+
+    /** Whether the cluster has returned from that database to an earlier one. */
+    private boolean hasDiscarded(BackupCatalog database) {
+        Set<String> earlier = database.databases().map(BackupCatalog::system).collect(Collectors.toSet());
+        return databases()
+                .takeWhile(later -> !later.equals(database))
+                .anyMatch(later -> !later.system.equals(database.system) && earlier.contains(later.system));
     }
 
     /** After {@code upgrade --back}, a database appears a second time, and the one in between was discarded. */

@@ -30,7 +30,8 @@ public record BackupList(List<Range> ranges, List<Entry> backups, String drill, 
      * @param to when the last WAL was archived. The last commit is earlier
      * @param endLsn the end of that WAL
      */
-    public record Range(int version, long timeline, Instant from, Instant to, long endLsn, Ending ending) {
+    public record Range(
+            int version, long timeline, Instant from, Instant to, long endLsn, String lastBackup, Ending ending) {
 
         public String describe() {
             return "from %s to %s on timeline %s".formatted(from, to, timeline);
@@ -38,7 +39,7 @@ public record BackupList(List<Range> ranges, List<Entry> backups, String drill, 
 
         Range endingBy(Instant limit) {
             Instant end = Collections.max(List.of(from, Collections.min(List.of(to, limit))));
-            return new Range(version, timeline, from, end, endLsn, ending);
+            return new Range(version, timeline, from, end, endLsn, lastBackup, ending);
         }
     }
 

@@ -261,6 +261,7 @@ public final class Backups implements AutoCloseable {
                 .or(() -> cluster().systemId().map(SystemId::value).filter(id -> catalog.databases()
                         .anyMatch(each -> each.system().equals(id))));
         if (seen.filter(Observation::isPrimary).isEmpty()
+                || catalog.isTakenFrom(repository.settings().owner())
                 || own.filter(id -> !id.equals(catalog.system())).isEmpty()) {
             return catalog;
         }
@@ -366,8 +367,7 @@ public final class Backups implements AutoCloseable {
                 Map.of(
                         "highest",
                         Math.max(
-                                ArchiveListing.read(repository, repository.catalog())
-                                        .highestTimeline(),
+                                ArchiveListing.highestTimeline(repository, repository.catalog()),
                                 restores.copy.server().timeline()));
             case "list" -> {
                 BackupCatalog catalog = list(repository);

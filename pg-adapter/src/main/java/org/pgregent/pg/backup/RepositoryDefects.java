@@ -25,12 +25,11 @@ public record RepositoryDefects(
 
     static RepositoryDefects of(Repository repository, BackupCatalog catalog, ClusterView cluster)
             throws PostgresException {
-        BackupCatalog foreign =
-                catalog.keeping(backup -> catalog.isOf(cluster) && BackupCatalog.isForeign(backup, cluster));
+
         try {
             return new RepositoryDefects(
                     catalog.isTakenFrom(repository.settings().owner()),
-                    foreign.latest().map(Backup::label),
+                    catalog.foreignTo(cluster).latest().map(Backup::label),
                     catalog.currentIn(cluster)
                             .latest()
                             .filter(Backup::hasChecksumErrors)

@@ -3,6 +3,7 @@ package org.pgregent.pg.backup;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -62,7 +63,10 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
     BackupList describe(
             BackupCatalog catalog, List<BackupList.Range> ranges, BackupRecords records, ClusterView cluster)
             throws PostgresException, InterruptedException {
-        List<BackupList.Entry> backups = catalog.backups().stream()
+        List<BackupCatalog.Backup> foreign = catalog.foreignTo(cluster).backups();
+        List<BackupList.Entry> backups = catalog.databases()
+                .flatMap(database -> database.backups().stream())
+                .sorted(Comparator.comparing(BackupCatalog.Backup::stop))
                 .map(each -> new BackupList.Entry(
                         each.label(),
                         each.full(),
@@ -70,7 +74,7 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
                         each.timeline().number(),
                         each.bytes(),
                         each.hasChecksumErrors(),
-                        catalog.isOf(cluster) && BackupCatalog.isForeign(each, cluster)))
+                        foreign.contains(each)))
                 .toList();
         String drill = records.time(BackupRecords.DRILL_PASSED)
                 .map(time -> time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s")

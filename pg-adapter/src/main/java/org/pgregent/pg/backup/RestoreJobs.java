@@ -135,8 +135,8 @@ public final class RestoreJobs {
             throws PostgresException, IOException, InterruptedException {
         if (!copy.isComplete()) {
             copy.restore(repository, plan(repository, request, progress), progress);
-        } else if (request.time().isEmpty() || !copy.content().options().equals(request.options())) {
-            // The archive goes on, so a second request for its end is not the same as the first.
+        } else if (!copy.content().atTarget() || !copy.content().options().equals(request.options())) {
+            // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
             throw new PostgresException(
                     "this node has a copy as of " + copy.content().asOf()
                             + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
@@ -150,6 +150,11 @@ public final class RestoreJobs {
             throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
         BackupCatalog database = catalog.databaseFor(request);
+        if (!catalog.isOf(cluster.get()) && request.time().isEmpty() && !request.acceptGap()) {
+            throw new PostgresException(
+                    "the repository has nothing since the last change of the major version, only version "
+                            + database.version() + ": " + RestorePlan.ACCEPT_GAP);
+        }
         // This fails before the restore, which may take hours.
         copy.programsOf(database.version());
         Optional<Instant> flushed = Optional.of(Instant.now());
@@ -185,17 +190,15 @@ public final class RestoreJobs {
             throws PostgresException, InterruptedException {
         ArchiveIndex archive = ArchiveListing.read(repository, database);
         ClusterView now = cluster.get();
-        Optional<Timeline> last = BackupCatalog.highestTimelineOf(now);
-        if (!database.equals(catalog) || !database.isOf(now) || last.isEmpty()) {
+        Timeline last = BackupCatalog.highestTimelineOf(now).orElse(new Timeline(archive.highestTimeline()));
+        if (!database.equals(catalog) || !database.isOf(now)) {
             return new RestorePlanner(database, archive, Optional.empty());
         }
         Timeline first = now.generation().map(own -> own.start().timeline()).orElse(new Timeline(1));
         Instant lastBackup = database.latest().map(Backup::stop).orElse(Instant.EPOCH);
         Optional<Instant> gap = records.time(BackupRecords.GAP).filter(time -> !time.isBefore(lastBackup));
         return new RestorePlanner(
-                database,
-                archive,
-                Optional.of(new RestorePlanner.Cluster(first, last.get(), flushed, flushFailure, gap)));
+                database, archive, Optional.of(new RestorePlanner.Cluster(first, last, flushed, flushFailure, gap)));
     }
 
     private String discard(boolean operatorsCopy) throws PostgresException, InterruptedException {

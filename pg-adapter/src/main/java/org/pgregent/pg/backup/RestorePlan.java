@@ -16,6 +16,8 @@ import org.pgregent.pg.backup.BackupCatalog.Backup;
  * @param timeline the last timeline of the history
  * @param lastSegment the start of the last segment that the recovery can reach
  * @param gap what keeps it from reaching the end of the history
+ * @param fork where it must stop; see {@link ArchiveIndex.Reach}
+ * @param rival a later history that may have begun before the requested time, unless this one has a commit after it
  * @param unarchived why the archive may lack the last commits of the history
  */
 record RestorePlan(
@@ -24,6 +26,8 @@ record RestorePlan(
         Timeline timeline,
         Lsn lastSegment,
         Optional<String> gap,
+        Optional<Lsn> fork,
+        Optional<Timeline> rival,
         Optional<String> unarchived) {
 
     static final String ACCEPT_GAP = "to go on without the later commits, add --accept-gap";
@@ -45,6 +49,11 @@ record RestorePlan(
         }
         List<String> warnings = new ArrayList<>();
         if (!outcome.atTarget()) {
+            if (rival.isPresent()) {
+                throw new PostgresException(
+                        "the last commit of timeline %s is from %s, and timeline %s may have later ones: %s"
+                                .formatted(timeline, asOf, rival.get(), "choose one with --timeline"));
+            }
             Optional<String> obstacle = obstacleAt(outcome.end());
             if (obstacle.isPresent() && !request.acceptGap()) {
                 throw new PostgresException("the recovery has only the commits up to %s, because %s: %s"
@@ -57,7 +66,12 @@ record RestorePlan(
             warnings.add("The backup has pages with checksum errors. An earlier one may not; --set chooses it.");
         }
         return new RestoredContent(
-                request.options(), asOf, outcome.end().timeline().number(), base.label(), warnings);
+                request.options(),
+                outcome.atTarget(),
+                asOf,
+                outcome.end().timeline().number(),
+                base.label(),
+                warnings);
     }
 
     private Optional<String> obstacleAt(WalEnd end) {

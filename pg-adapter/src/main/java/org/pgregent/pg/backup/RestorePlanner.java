@@ -1,10 +1,10 @@
 package org.pgregent.pg.backup;
 
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -25,6 +25,9 @@ import org.pgregent.pg.backup.BackupCatalog.Backup;
  * @param cluster empty if the cluster is lost, or has another database by now
  */
 record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Cluster> cluster) {
+
+    /** How far the repository's clock may be ahead of the nodes' clocks. */
+    private static final Duration CLOCK_TOLERANCE = Duration.ofMinutes(1);
 
     /**
      * What only the running cluster knows.
@@ -57,7 +60,32 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
             requireReach(request, reach, gap, writer.flatMap(Cluster::flushed));
         }
         Lsn lastSegment = archive.segments().startOf(archive.segments().lastBefore(reach.end()));
-        return new RestorePlan(request, base, tip, lastSegment, gap, unarchived(tip));
+        return new RestorePlan(
+                request, base, tip, lastSegment, gap, reach.fork(), rival(request, tip), unarchived(tip));
+    }
+
+    /** The archive's times tell when a history was replaced only if its files were archived in order and never copied. */
+    private Optional<Timeline> rival(RestoreRequest request, Timeline tip) {
+        if (request.time().isEmpty() || request.timeline().isPresent()) {
+            return Optional.empty();
+        }
+        boolean wasCopied = database.backups().stream()
+                .filter(backup -> ownTimelines().contains(backup.timeline()))
+                .anyMatch(backup ->
+                        archive.begunBy(backup.timeline()).isAfter(backup.stop().plus(CLOCK_TOLERANCE)));
+        return successorOf(tip)
+                .filter(next -> wasCopied || lastArchived(tip).isAfter(begunBy(next)))
+                .map(archive::tipOf);
+    }
+
+    private Optional<Timeline> successorOf(Timeline tip) {
+        return ownTimelines().stream().filter(tip::isBefore).findFirst();
+    }
+
+    private String succession(Timeline tip) {
+        return successorOf(tip)
+                .map(next -> " Timeline " + next + " had begun by " + begunBy(next) + ".")
+                .orElse("");
     }
 
     /** Refuses beforehand what would fail after the restore, which may take hours. */
@@ -74,7 +102,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         }
         if (request.time().isPresent()
                 && flushed.filter(request.time().get()::isBefore).isEmpty()) {
-            throw outside(request.time().get());
+            throw outside(request.time().get(), "add --accept-gap for the commits that were archived before it");
         }
     }
 
@@ -95,8 +123,8 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
                 request.time().isPresent() ? currentAt(request.time().get()) : latest();
         if (tips.size() > 1) {
             throw new PostgresException(
-                    "the timelines %s have different commits for that time: choose one with --timeline. %s"
-                            .formatted(tips, choices()));
+                    "the timelines %s have different commits for that time: choose one with --timeline.%s %s"
+                            .formatted(tips, succession(Collections.min(tips)), choices()));
         }
         return tips.iterator().next();
     }
@@ -160,8 +188,8 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         if (writer.isPresent()) {
             return flushFailure().map(failure -> "Later commits may be missing. " + failure);
         }
-        return Optional.of(
-                "The archive of timeline " + tip + " has no later commit. Any that were not archived are missing.");
+        return Optional.of("The archive of timeline " + tip
+                + " has no later commit. Any that were not archived are missing." + succession(tip));
     }
 
     private Optional<String> flushFailure() {
@@ -169,8 +197,12 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     }
 
     private PostgresException outside(Instant time) {
-        return new PostgresException(time + " is outside the restorable range: give another time, or 'latest'. "
-                + choices() + flushFailure().map(". "::concat).orElse(""));
+        return outside(time, "'latest'");
+    }
+
+    private PostgresException outside(Instant time, String alternative) {
+        return new PostgresException(time + " is outside the restorable range: give another time, or " + alternative
+                + ". " + choices() + flushFailure().map(". "::concat).orElse(""));
     }
 
     private String choices() {
@@ -190,20 +222,23 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
 
     private List<BackupList.Range> rangesOf(Timeline tip, Instant begun) {
         List<BackupList.Range> ranges = new ArrayList<>();
-        Set<Lsn> ends = new HashSet<>();
-        for (Backup backup :
-                database.keeping(each -> archive.isInHistory(each, tip)).backups()) {
-            Reach reach = archive.reach(backup, tip);
+        Map<Lsn, List<Backup>> byEnd = database.keeping(each -> archive.isInHistory(each, tip)).backups().stream()
+                .filter(backup -> !archive.reach(backup, tip).end().isBefore(backup.end()))
+                .collect(Collectors.groupingBy(
+                        backup -> archive.reach(backup, tip).end(), TreeMap::new, Collectors.toList()));
+        for (List<Backup> backups : byEnd.values()) {
+            Backup last = backups.get(backups.size() - 1);
+            Reach reach = archive.reach(last, tip);
             // The times before a history has begun belong to the one from which it has branched off.
-            Instant from = Collections.max(List.of(begun, backup.restorableFrom()));
-            boolean hasOwnWal = !reach.end().isBefore(backup.end());
-            if (hasOwnWal && !from.isAfter(reach.until()) && ends.add(reach.end())) {
+            Instant from = Collections.max(List.of(begun, backups.get(0).restorableFrom()));
+            if (!from.isAfter(reach.until())) {
                 ranges.add(new BackupList.Range(
                         database.version(),
                         tip.number(),
                         from,
                         reach.until(),
                         reach.end().bytes(),
+                        last.label(),
                         ending(tip, reach)));
             }
         }

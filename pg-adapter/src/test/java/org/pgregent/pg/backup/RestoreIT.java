@@ -63,6 +63,11 @@ class RestoreIT {
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2,3}");
         assertThat(server.restore(LATEST)).startsWith("done").doesNotContain("WARNING");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,4}");
+
+        // Without the first segment of timeline 2, PostgreSQL would go on with the abandoned commits.
+        server.shell("rm $(ls repository/archive/main/*/00000002*/* | head -1)");
+        assertThat(server.restore(Map.of("to", "latest", "accept_gap", true))).startsWith("done");
+        assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
     @Test

@@ -69,6 +69,14 @@ class RestorePlannerTest {
     }
 
     @Test
+    void aHistoryThatWasArchivedLateMustShowThatItWasStillCurrent() throws Exception {
+        timeline(2, 99, "1 0/5000100");
+        wal(2, 5, 7, 99, 200);
+        RestorePlan plan = planner().plan(at(90));
+        assertThatThrownBy(() -> plan.judge(endingIn(9, 30))).hasMessageContaining("timeline 2 may have later ones");
+    }
+
+    @Test
     void aNewGenerationIsNeverAnsweredWithTheDiscardedData() throws Exception {
         running(4, 4, Optional.empty());
         assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("data was replaced");
@@ -126,6 +134,9 @@ class RestorePlannerTest {
                 .hasMessageContainingAll("version 15", "--accept-gap");
         assertThat(back.databaseFor(new RestoreRequest(Optional.empty(), Optional.empty(), Optional.empty(), true)))
                 .isEqualTo(old);
+        RestoreRequest afterTheReturn =
+                new RestoreRequest(Optional.of(minute(500)), Optional.empty(), Optional.empty(), true);
+        assertThatThrownBy(() -> back.databaseFor(afterTheReturn)).hasMessageContaining("discarded");
     }
 
     @Test
