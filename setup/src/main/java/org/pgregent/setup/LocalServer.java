@@ -7,6 +7,8 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
@@ -44,13 +46,32 @@ final class LocalServer {
                 == 0;
     }
 
-    /** Returns the command that starts the server in the role that it had. It ends with a comment that names the role. */
+    /** Returns the titles of the postmaster's children by their process IDs. */
+    Map<String, String> processTitles() throws IOException, InterruptedException {
+        AsUser.Result result = SetupCommand.postgres()
+                .shell("ps -ww -o pid= -o args= --ppid \"$(head -1 \"$1/postmaster.pid\")\"", new byte[0], dataDir);
+        if (result.code() != 0) {
+            throw new SetupException("cannot list the processes of PostgreSQL ("
+                    + result.output().strip()
+                    + "): check that it is running, and that the package procps is installed");
+        }
+        Map<String, String> titles = new TreeMap<>();
+        result.output().lines().map(line -> line.strip().split(" ", 2)).forEach(row -> titles.put(row[0], row[1]));
+        return titles;
+    }
+
+    /** Sends SIGTERM, which fails for a process that has just exited. The caller must check that they are gone. */
+    void terminate(Set<String> pids) throws IOException, InterruptedException {
+        SetupCommand.postgres().shell("for pid; do kill \"$pid\"; done", new byte[0], pids.toArray(String[]::new));
+    }
+
+    boolean isStandby() {
+        return Files.exists(Path.of(dataDir, "standby.signal"));
+    }
+
+    /** Returns the command that starts the server in the role that it had. */
     String startCommand() {
-        return "sudo -u postgres %s start -D %s  # %s"
-                .formatted(
-                        Path.of(binDir, "pg_ctl"),
-                        dataDir,
-                        Files.exists(Path.of(dataDir, "standby.signal")) ? "standby" : "primary");
+        return "sudo -u postgres %s start -D %s".formatted(Path.of(binDir, "pg_ctl"), dataDir);
     }
 
     String sql(String statements) throws IOException, InterruptedException {

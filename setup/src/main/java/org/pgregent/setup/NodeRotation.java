@@ -28,7 +28,8 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
-import org.pgregent.pg.sql.LocalSql;
+import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.setup.ServerState.Kind;
 
 /**
  * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
@@ -37,7 +38,7 @@ import org.pgregent.pg.sql.LocalSql;
 final class NodeRotation {
 
     enum Step {
-        /** Returns {@link #PRIMARY} or {@link #STANDBY} and the timeline, or {@link #STOPPED} and a command. */
+        /** Returns a {@link ServerState}. */
         CHECK,
         /** Returns the names in this machine's list of servers. */
         LIST_SERVERS,
@@ -50,6 +51,7 @@ final class NodeRotation {
         AWAIT_PAUSE,
         STOP_AGENT,
         LOCK_SUPERUSER,
+        /** Takes one of {@link PasswordChange.Poolers}. */
         END_SESSIONS,
         ERASE_QUORUM,
         REPLACE_FILES,
@@ -58,15 +60,11 @@ final class NodeRotation {
         FINISH
     }
 
-    static final String PRIMARY = "primary ";
-    static final String STANDBY = "standby ";
-    static final String STOPPED = "stopped ";
-
     private static final String STATE = """
             SELECT CASE WHEN pg_is_in_recovery()
-                THEN 'standby ' || greatest((pg_control_checkpoint()).timeline_id,
+                THEN 'STANDBY ' || greatest((pg_control_checkpoint()).timeline_id,
                     (pg_control_recovery()).min_recovery_end_timeline, (SELECT received_tli FROM pg_stat_wal_receiver))
-                ELSE 'primary ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END
+                ELSE 'PRIMARY ' || ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::bigint END
             """;
 
     private static final String PRIVILEGED_ROLES = """
@@ -182,7 +180,7 @@ final class NodeRotation {
     String perform(Channel.Perform request) throws IOException, InterruptedException {
         switch (request.step()) {
             case CHECK -> {
-                return server.isPresent() ? state(server.get()) : "";
+                return state().text();
             }
             case LIST_SERVERS -> {
                 return String.join("\n", knownServers);
@@ -194,21 +192,39 @@ final class NodeRotation {
                 return isPrimary() ? server.orElseThrow().sql("SELECT pg_current_wal_flush_lsn()") : "";
             }
             case AWAIT_REPLAY -> awaitReplay(request.argument());
-            case LOCK_SUPERUSER -> lockSuperuser();
+            case LOCK_SUPERUSER -> {
+                if (isPrimary()) {
+                    passwords().lockSuperuser();
+                }
+            }
             case AWAIT_PAUSE -> awaitPause();
             case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
             case ERASE_QUORUM -> eraseQuorum(config, config.stateDir());
             case REPLACE_FILES -> replaceFiles();
-            case SET_PASSWORDS -> setPasswords();
+            case SET_PASSWORDS -> {
+                if (isPrimary()) {
+                    passwords().setPasswords();
+                }
+            }
             case START_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
-            case END_SESSIONS -> endSessions();
+            case END_SESSIONS -> endSessions(PasswordChange.Poolers.valueOf(request.argument()));
             case FINISH -> {}
         }
         return "";
     }
 
-    private static String state(LocalServer local) throws IOException, InterruptedException {
-        return local.isRunning() ? local.sql(STATE) : STOPPED + local.startCommand();
+    private ServerState state() throws IOException, InterruptedException {
+        if (server.isEmpty()) {
+            return new ServerState(Kind.WITNESS, "");
+        }
+        LocalServer local = server.get();
+        if (local.isRunning()) {
+            return ServerState.parse(local.sql(STATE));
+        }
+        if (Files.exists(config.stateDir().orElseThrow().resolve(GenerationFile.WORK))) {
+            return new ServerState(Kind.BETWEEN_GENERATIONS, "");
+        }
+        return new ServerState(local.isStandby() ? Kind.STOPPED_STANDBY : Kind.STOPPED_PRIMARY, local.startCommand());
     }
 
     /**
@@ -290,32 +306,10 @@ final class NodeRotation {
         }
     }
 
-    /** The standbys keep their replication password, so that they receive this change even if they reconnect. */
-    private void lockSuperuser() throws IOException, InterruptedException {
-        if (isPrimary()) {
-            server.orElseThrow()
-                    .sql("ALTER ROLE %s PASSWORD NULL"
-                            .formatted(quoted(settings.orElseThrow().superuser().name(), "\"")));
-        }
-    }
-
-    private void setPasswords() throws IOException, InterruptedException {
-        ClusterSettings next = settings.orElseThrow();
-        if (isPrimary()) {
-            server.orElseThrow()
-                    .sql(LocalSql.WITHOUT_LOGGING
-                            + "BEGIN; ALTER ROLE %s PASSWORD '%s'; ALTER ROLE %s PASSWORD '%s'; COMMIT;"
-                                    .formatted(
-                                            quoted(next.superuser().name(), "\""),
-                                            next.superuser().verifier(),
-                                            quoted(next.replication().name(), "\""),
-                                            next.replication().verifier()));
-        }
-    }
-
     /** A standby accepts a former password until it has replayed the change. */
     private void awaitReplay(String position) throws IOException, InterruptedException {
-        String replayed = "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + quoted(position, "'");
+        String replayed =
+                "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + PasswordChange.quoted(position, "'");
         long start = System.nanoTime();
         while (server.isPresent() && !server.get().sql(replayed).equals("t")) {
             if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
@@ -327,21 +321,13 @@ final class NodeRotation {
         }
     }
 
-    /** A new password does not end the sessions that the former one has opened. Only the standbys keep theirs. */
-    private void endSessions() throws IOException, InterruptedException {
-        ClusterSettings next = settings.orElseThrow();
+    private void endSessions(PasswordChange.Poolers poolers) throws IOException, InterruptedException {
         if (server.isPresent()) {
-            server.get().sql("""
-                            SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE client_addr IS NOT NULL
-                                AND (usename = %s OR usename = %s AND client_addr <> ALL ('{%s}'))
-                            """.formatted(
-                            quoted(next.superuser().name(), "'"),
-                            quoted(next.replication().name(), "'"),
-                            String.join(",", memberAddresses)));
+            passwords().endSessions(poolers);
         }
     }
 
-    private static String quoted(String text, String quote) {
-        return quote + text.replace(quote, quote + quote) + quote;
+    private PasswordChange passwords() {
+        return new PasswordChange(server.orElseThrow(), settings.orElseThrow(), memberAddresses);
     }
 }

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
@@ -24,6 +25,7 @@ import org.pgregent.ctl.client.QuorumAdmin;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.setup.NodeRotation.Step;
+import org.pgregent.setup.PasswordChange.Poolers;
 
 /** Directs a rotation from the machine on which the operator has begun it. ADR 20 explains the order of its steps. */
 final class Rotation {
@@ -214,11 +216,9 @@ final class Rotation {
         outcome = STOPPED;
         perform(invitation, Step.STOP_AGENT, "");
         requireOnePrimary(invitation);
-        // A superuser can read the new files. The second round undoes a password that a session has set in the first.
-        for (int round = 0; round < 2; round++) {
-            perform(invitation, Step.LOCK_SUPERUSER, "");
-            endSessions(invitation);
-        }
+        // A superuser can read the new files.
+        perform(invitation, Step.LOCK_SUPERUSER, "");
+        endSessions(invitation, Poolers.KEEP);
         String planted = unconfirmedPrivileges(invitation);
         if (!planted.isEmpty()) {
             throw new SetupException("these have appeared since you confirmed:\n" + planted);
@@ -235,7 +235,7 @@ final class Rotation {
             awaitMembers(connector, invitation);
             outcome =
                     "The secrets are replaced, but the cluster may still be paused: repeat the commands on all machines";
-            endSessions(invitation);
+            endSessions(invitation, Poolers.DISCONNECT);
             if (pending.hasPaused()) {
                 setPause(connector, false);
             } else {
@@ -252,9 +252,9 @@ final class Rotation {
         perform(invitation, Step.AWAIT_REPLAY, position);
     }
 
-    private void endSessions(Invitation invitation) throws IOException, InterruptedException {
+    private void endSessions(Invitation invitation, Poolers poolers) throws IOException, InterruptedException {
         awaitReplay(invitation);
-        perform(invitation, Step.END_SESSIONS, "");
+        perform(invitation, Step.END_SESSIONS, poolers.name());
     }
 
     private Map<String, String> perform(Invitation invitation, Step step, String argument)
@@ -263,39 +263,12 @@ final class Rotation {
     }
 
     private void requireOnePrimary(Invitation invitation) throws IOException, InterruptedException {
-        requireOnePrimary(perform(invitation, Step.CHECK, ""));
-    }
-
-    /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
-    static void requireOnePrimary(Map<String, String> states) throws SetupException {
-        List<String> primaries = states.keySet().stream()
-                .filter(name -> states.getOrDefault(name, "").startsWith(NodeRotation.PRIMARY))
-                .toList();
-        for (Map.Entry<String, String> node : states.entrySet()) {
-            String state = node.getValue();
-            if (state.startsWith(NodeRotation.STOPPED)) {
-                throw new SetupException("PostgreSQL is not running on " + node.getKey()
-                        + (primaries.isEmpty() || state.endsWith("standby")
-                                ? ": start it there with '" + state.substring(NodeRotation.STOPPED.length()) + "'"
-                                : ", a former primary that must not be started: use --without " + node.getKey()));
-            }
+        Map<String, ServerState> states = new TreeMap<>();
+        for (Map.Entry<String, String> node :
+                perform(invitation, Step.CHECK, "").entrySet()) {
+            states.put(node.getKey(), ServerState.parse(node.getValue()));
         }
-        if (primaries.size() != 1) {
-            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
-                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
-        }
-        String primary = primaries.get(0);
-        for (Map.Entry<String, String> node : states.entrySet()) {
-            if (timeline(node.getValue()) > timeline(states.getOrDefault(primary, ""))) {
-                throw new SetupException(node.getKey() + " is on a later timeline than " + primary
-                        + ", which is therefore a former primary: stop its PostgreSQL, and fail over to "
-                        + node.getKey());
-            }
-        }
-    }
-
-    private static long timeline(String state) {
-        return state.isEmpty() ? 0 : Long.parseLong(state.substring(state.indexOf(' ') + 1));
+        ServerState.requireOnePrimary(states);
     }
 
     /** After an interrupted rotation there may be no DCS. The next step then finds that the agents are still paused. */

@@ -7,14 +7,26 @@ import org.junit.jupiter.api.Test;
 
 class RotationTest {
 
+    private static void check(String n1, String n2) throws SetupException {
+        ServerState.requireOnePrimary(
+                Map.of("n1", ServerState.parse(n1), "n2", ServerState.parse(n2), "n3", ServerState.parse("WITNESS ")));
+    }
+
     @Test
     void aFormerPrimaryIsNeitherKeptNorStarted() throws Exception {
-        Rotation.requireOnePrimary(Map.of("n1", "primary 2", "n2", "standby 1", "witness", ""));
-        assertThatThrownBy(() -> Rotation.requireOnePrimary(Map.of("n1", "primary 1", "n2", "standby 2")))
+        check("PRIMARY 2", "STANDBY 1");
+        assertThatThrownBy(() -> check("PRIMARY 1", "STANDBY 2"))
                 .hasMessageContaining("n2 is on a later timeline than n1");
-        assertThatThrownBy(() -> Rotation.requireOnePrimary(Map.of("n1", "stopped start # primary", "n2", "primary 2")))
+        assertThatThrownBy(() -> check("STOPPED_PRIMARY start", "PRIMARY 2"))
                 .hasMessageContaining("must not be started: use --without n1");
-        assertThatThrownBy(() -> Rotation.requireOnePrimary(Map.of("n1", "stopped start # primary", "n2", "standby 1")))
-                .hasMessageContaining("start it there with 'start # primary'");
+        assertThatThrownBy(() -> check("STOPPED_PRIMARY start", "STANDBY 1"))
+                .hasMessageContaining("start it there with 'start'");
+    }
+
+    @Test
+    void aHeldStandbyIsNotStarted() {
+        assertThatThrownBy(() -> check("PRIMARY 1", "BETWEEN_GENERATIONS "))
+                .hasMessageContaining("regentctl upgrade --finish")
+                .hasMessageNotContaining("start it there");
     }
 }

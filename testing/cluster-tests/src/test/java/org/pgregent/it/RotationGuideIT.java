@@ -23,8 +23,11 @@ class RotationGuideIT {
     final GuideCluster cluster = new GuideCluster();
 
     private static Connection login(Machine machine, String user, String password) throws SQLException {
-        return DriverManager.getConnection(
-                "jdbc:postgresql://" + machine.address + "/postgres?sslmode=require&socketTimeout=120", user, password);
+        return DriverManager.getConnection(url(machine), user, password);
+    }
+
+    private static String url(Machine machine) {
+        return "jdbc:postgresql://" + machine.address + "/postgres?sslmode=require&socketTimeout=120";
     }
 
     private static String secret(Machine machine, String section) throws Exception {
@@ -41,7 +44,10 @@ class RotationGuideIT {
         n1.sql("CREATE USER app PASSWORD 'secret'; CREATE TABLE kept (step text); GRANT ALL ON kept TO app");
         // An adopted database may still hash passwords with MD5, which pg_hba.conf does not accept for the agent's
         // roles.
-        n1.run("regentctl edit-config -p work_mem=7MB -p password_encryption=md5 --force");
+        n1.run(
+                "regentctl edit-config -p work_mem=7MB -p password_encryption=md5 -p authentication_timeout=600 --force");
+        // The role remains after the pooler was disabled, and no agent changes its password then.
+        n1.sql("SET password_encryption = 'scram-sha-256'; CREATE USER pgregent_pooler PASSWORD 'stolen'");
         stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
         n1.sql("CREATE USER backdoor; GRANT pg_read_server_files TO backdoor");
         n1.sql("ALTER SYSTEM SET recovery_end_command = 'true altered'");
@@ -50,6 +56,7 @@ class RotationGuideIT {
         String started = n1.sql("SELECT pg_postmaster_start_time()");
         try (Connection connection = login(n1, "app", "secret");
                 Statement client = connection.createStatement();
+                Connection asPooler = login(n1, "pgregent_pooler", "stolen");
                 Connection thief = login(n2, "postgres", superuser)) {
             String rotate = page.block("--without");
             String plan = n2.start(rotate, "n\n").exitsWith(1);
@@ -64,6 +71,7 @@ class RotationGuideIT {
 
             // The first attempt ends when only n2 has its new files.
             n1.run("mkdir -p /etc/pgregent/node.key.new/obstacle");
+            UnfinishedLogin halted = new UnfinishedLogin(url(n2), "postgres", superuser);
             SetupProcess first = n2.start(rotate, "y\ny\n");
             assertThat(stolen.start("regent rotate " + first.token(), "").exitsWith(1))
                     .contains("n3 is not among");
@@ -72,6 +80,8 @@ class RotationGuideIT {
             assertThat(first.exitsWith(1)).contains("true altered", "repeat the commands on all machines");
             // The thief was locked out before the first new file was written.
             assertThat(thief.isValid(60)).isFalse();
+            assertThatThrownBy(halted::finish).hasCauseInstanceOf(SQLException.class);
+            assertThat(asPooler.isValid(60)).isFalse();
             assertThatThrownBy(() -> login(n2, "postgres", superuser))
                     .hasMessageContaining("password authentication failed");
             client.execute("INSERT INTO kept VALUES ('interrupted')");
@@ -97,6 +107,8 @@ class RotationGuideIT {
                 .doesNotContain("pause");
 
         for (Machine member : List.of(n1, n2)) {
+            assertThatThrownBy(() -> login(member, "pgregent_pooler", "stolen"))
+                    .hasMessageContaining("password authentication failed");
             assertThatThrownBy(() -> login(member, "postgres", superuser))
                     .hasMessageContaining("password authentication failed");
             assertThat(stolen.start(

@@ -1,0 +1,84 @@
+package org.pgregent.setup;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+
+/**
+ * What a machine reports about its PostgreSQL during a rotation.
+ *
+ * @param detail the timeline of a running server, or the command that starts a stopped one
+ */
+record ServerState(Kind kind, String detail) {
+
+    enum Kind {
+        PRIMARY,
+        STANDBY,
+        STOPPED_PRIMARY,
+        STOPPED_STANDBY,
+        /** The node takes part in an upgrade or a restore, or is the standby that an upgrade holds as a way back. */
+        BETWEEN_GENERATIONS,
+        WITNESS
+    }
+
+    static ServerState parse(String text) throws SetupException {
+        for (Kind kind : Kind.values()) {
+            if (text.startsWith(kind + " ")) {
+                return new ServerState(kind, text.substring(kind.name().length() + 1));
+            }
+        }
+        throw new SetupException(
+                "the state '" + text + "' is unknown: install the same version of pgregent on all machines");
+    }
+
+    String text() {
+        return kind + " " + detail;
+    }
+
+    /** Returns zero unless the server is running. */
+    long timeline() {
+        return kind == Kind.PRIMARY || kind == Kind.STANDBY ? Long.parseLong(detail) : 0;
+    }
+
+    /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
+    static void requireOnePrimary(Map<String, ServerState> states) throws SetupException {
+        List<String> held = named(states, Kind.BETWEEN_GENERATIONS);
+        if (!held.isEmpty()) {
+            throw new SetupException("an upgrade or a restore keeps PostgreSQL stopped on " + String.join(", ", held)
+                    + ", and it must not be started manually. If 'regentctl health' shows that it is held as the way"
+                    + " back, run 'regentctl upgrade --finish' first; otherwise wait until that work has ended");
+        }
+        List<String> primaries = named(states, Kind.PRIMARY);
+        for (Map.Entry<String, ServerState> node : states.entrySet()) {
+            ServerState state = node.getValue();
+            String stopped = "PostgreSQL is not running on " + node.getKey();
+            if (state.kind() == Kind.STOPPED_PRIMARY && !primaries.isEmpty()) {
+                throw new SetupException(
+                        stopped + ", a former primary that must not be started: use --without " + node.getKey());
+            }
+            if (state.kind() == Kind.STOPPED_PRIMARY || state.kind() == Kind.STOPPED_STANDBY) {
+                throw new SetupException(stopped + ": start it there with '" + state.detail() + "'");
+            }
+        }
+        if (primaries.size() != 1) {
+            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
+                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
+        }
+        String primary = primaries.get(0);
+        long timeline = Objects.requireNonNull(states.get(primary)).timeline();
+        for (Map.Entry<String, ServerState> node : states.entrySet()) {
+            if (node.getValue().timeline() > timeline) {
+                throw new SetupException(node.getKey() + " is on a later timeline than " + primary
+                        + ", which is therefore a former primary: stop its PostgreSQL, and fail over to "
+                        + node.getKey());
+            }
+        }
+    }
+
+    private static List<String> named(Map<String, ServerState> states, Kind kind) {
+        return states.entrySet().stream()
+                .filter(node -> node.getValue().kind() == kind)
+                .map(Map.Entry::getKey)
+                .toList();
+    }
+}
