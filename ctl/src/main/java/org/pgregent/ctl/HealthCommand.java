@@ -6,7 +6,9 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
@@ -14,6 +16,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.rest.health.Finding;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -55,6 +58,7 @@ final class HealthCommand extends CtlCommand {
 
     private final CompletableFuture<Map<String, Object>> answer = new CompletableFuture<>();
     private final List<String> failures = new CopyOnWriteArrayList<>();
+    private final Set<String> expired = new ConcurrentSkipListSet<>();
 
     @Override
     int run() throws CtlException {
@@ -103,11 +107,13 @@ final class HealthCommand extends CtlCommand {
         } catch (CtlException e) {
             failures.add(String.valueOf(e.getMessage()));
         }
-        Finding unknown = new Finding(
-                Finding.Check.AGENT,
-                true,
-                "no agent answers, so no node is known to accept writes",
-                "Start the agents, or name one with --api-url");
+        Finding unknown = !expired.isEmpty()
+                ? Finding.expiredCertificates(expired)
+                : new Finding(
+                        Finding.Check.AGENT,
+                        true,
+                        "no agent answers, so no node is known to accept writes",
+                        "Start the agents, or name one with --api-url");
         return answer.getNow(Map.of(
                 "state",
                 "UNKNOWN",
@@ -151,6 +157,9 @@ final class HealthCommand extends CtlCommand {
         try {
             answer.complete(connector().api().regent(url, "health", "forecast", TIMEOUT));
         } catch (CtlException e) {
+            if (CertificateDates.isExpiry(e)) {
+                expired.add(url.replaceAll("^https://|:\\d+/?$", ""));
+            }
             failures.add(String.valueOf(e.getMessage()));
         }
     }

@@ -9,6 +9,10 @@ public class CtlException extends Exception {
         super(message);
     }
 
+    public CtlException(String message, Throwable cause) {
+        super(message, cause);
+    }
+
     /** Thrown when a prompt reaches the end of the input, or when the command is interrupted. */
     public static final class Aborted extends CtlException {
         private static final long serialVersionUID = 1L;

@@ -27,6 +27,7 @@ import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.spi.net.HttpClients;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.rest.client.BoundedBodySubscriber;
@@ -132,7 +133,11 @@ public final class HttpMemberApi implements MemberApi {
 
     private synchronized SSLContext tls() throws IOException {
         if (context.isEmpty()) {
-            context = Optional.of(ReloadingTls.of(files()).context());
+            ReloadingTls tls = ReloadingTls.of(files());
+            Optional<Path> own = config.text("restapi.certfile").map(Path::of);
+            // This node's agent must be able to report that its certificate has expired.
+            context = Optional.of(
+                    own.isPresent() && files().verify() ? CertificateDates.ignoredFor(own.get(), tls) : tls.context());
         }
         return context.get();
     }

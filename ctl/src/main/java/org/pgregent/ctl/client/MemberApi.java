@@ -44,7 +44,7 @@ public interface MemberApi {
                                     url + " did not answer /regent/" + page + ", " + answer.describe()
                                             + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
         } catch (IOException e) {
-            throw new CtlException(url + " is not reachable: " + FailureMessages.of(e));
+            throw new CtlException(url + " is not reachable: " + FailureMessages.of(e), e);
         }
     }
 

@@ -13,6 +13,7 @@ import java.util.function.Consumer;
 import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLSocket;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 
 /** The state of a ZooKeeper server according to the four-letter command {@code srvr}, which needs no authentication. */
 public enum ServerStatus {
@@ -47,6 +48,7 @@ public enum ServerStatus {
             // A TLS handshake is expensive, so a timeout with TLS suggests a slow server rather than a dead one.
             return tls.isPresent() ? WAITING : SILENT;
         } catch (SSLHandshakeException certificate) {
+            CertificateDates.rejectedIn(certificate).ifPresent(presented);
             return REFUSED;
         } catch (UnknownHostException noDns) {
             return UNKNOWN;

@@ -129,4 +129,10 @@ public final class ConfFile {
                 .map(line -> line.substring(FOLLOWS.length()))
                 .findFirst();
     }
+
+    /** Returns the ssl_cert_file that the agent has configured, or else PostgreSQL's default. */
+    public static Path serverCertificate(PgConfig.Directories directories) {
+        ConfFile generated = new ConfFile(directories.configDir().resolve(directories.confName() + ".conf"));
+        return directories.dataDir().resolve(generated.value("ssl_cert_file").orElse("server.crt"));
+    }
 }

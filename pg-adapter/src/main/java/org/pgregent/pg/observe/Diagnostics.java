@@ -10,6 +10,7 @@ import java.util.TreeMap;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.CommitProbe.State;
 import org.pgregent.pg.process.Deadline;
@@ -131,8 +132,14 @@ public final class Diagnostics {
         }
     }
 
-    /** A server that rejects a login or has no free connection is alive. The class 57 means that it starts, stops or is slow. */
+    /**
+     * A server that rejects a login, has no free connection or presents an expired certificate is alive. The class 57
+     * means that it starts, stops or is slow.
+     */
     private static boolean isRejection(PostgresException e) {
+        if (CertificateDates.rejectedIn(e).isPresent()) {
+            return true;
+        }
         return e.getCause() instanceof PSQLException error
                 && error.getServerErrorMessage() != null
                 && !String.valueOf(error.getSQLState()).startsWith("57");

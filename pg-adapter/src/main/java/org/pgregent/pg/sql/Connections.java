@@ -22,7 +22,9 @@ import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.spi.net.OwnThreads;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.pg.config.CleartextAuth;
+import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
@@ -179,7 +181,16 @@ public final class Connections {
             throw new SQLException(
                     "cannot determine the path of PostgreSQL's Unix socket: " + DataDirectory.reason(e), "08001", e);
         }
-        return open(List.of(localAddress()), database, properties);
+        try {
+            return open(List.of(localAddress()), database, properties);
+        } catch (SQLException e) {
+            if (CertificateDates.rejectedIn(e).isEmpty()) {
+                throw e;
+            }
+            // The standbys cannot connect either, and commits wait for them until the agent has seen that.
+            PemKeySocketFactory.ignoreDatesOf(ConfFile.serverCertificate(config.directories()), properties);
+            return open(List.of(localAddress()), database, properties);
+        }
     }
 
     public Connection remote(Upstream node, Credentials user, Deadline deadline) throws SQLException {

@@ -9,6 +9,8 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Properties;
+import javax.net.ssl.SSLContext;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.postgresql.jdbc.SslMode;
@@ -26,17 +28,30 @@ public final class PemKeySocketFactory extends WrappedFactory {
 
     private static final Logger LOG = LoggerFactory.getLogger(PemKeySocketFactory.class);
 
+    private static final String OWN_CERTIFICATE = "pgregent.ownCertificate";
+
     public PemKeySocketFactory(Properties connection) throws IOException, SQLException {
         boolean verify = SslMode.of(connection).verifyCertificate();
-        factory = ReloadingTls.readOnce(files(connection, verify)).getSocketFactory();
+        String own = connection.getProperty(OWN_CERTIFICATE);
+        SSLContext context = own == null
+                ? ReloadingTls.readOnce(files(connection, verify))
+                : CertificateDates.ignoredFor(Path.of(own), ReloadingTls.of(files(connection, verify)));
+        factory = context.getSocketFactory();
+    }
+
+    /** Makes the connection accept a server that has the key of this certificate, whatever its dates are. */
+    static void ignoreDatesOf(Path certificate, Properties connection) {
+        connection.setProperty(OWN_CERTIFICATE, certificate.toString());
+        connection.setProperty("sslfactory", PemKeySocketFactory.class.getName());
     }
 
     private static TlsFiles files(Properties connection, boolean verify) {
+        boolean hasCertificate = Files.exists(certificate(connection));
         return new TlsFiles(
                 Optional.of(file(connection, "sslrootcert", "root.crt"))
                         .filter(any -> verify && !trustsSystem(connection)),
-                Optional.of(certificate(connection)),
-                Optional.of(file(connection, "sslkey", "postgresql.key")),
+                hasCertificate ? Optional.of(certificate(connection)) : Optional.empty(),
+                hasCertificate ? Optional.of(file(connection, "sslkey", "postgresql.key")) : Optional.empty(),
                 Optional.ofNullable(connection.getProperty("sslpassword")),
                 verify);
     }

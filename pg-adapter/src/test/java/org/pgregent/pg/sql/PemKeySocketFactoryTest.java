@@ -20,6 +20,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.spi.tls.ReloadingTls;
 import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.TestCertificates;
@@ -99,13 +100,19 @@ class PemKeySocketFactoryTest {
     void aServerOfAnotherCaIsRejected(String mode) throws Exception {
         TestCertificates.Issued impostor =
                 TestCertificates.in(directory.resolve("other")).issue("db", "IP:127.0.0.1");
+        connection.setProperty("sslmode", mode);
+        assertThatThrownBy(() -> handshake(impostor))
+                .isInstanceOf(SSLHandshakeException.class)
+                .hasMessageContaining("PKIX");
+    }
+
+    private void handshake(TestCertificates.Issued identity) throws Exception {
         TlsFiles files = new TlsFiles(
                 Optional.empty(),
-                Optional.of(impostor.certificate()),
-                Optional.of(impostor.key()),
+                Optional.of(identity.certificate()),
+                Optional.of(identity.key()),
                 Optional.empty(),
                 false);
-        connection.setProperty("sslmode", mode);
         InetAddress loopback = InetAddress.getLoopbackAddress();
         try (ServerSocket server =
                         ReloadingTls.readOnce(files).getServerSocketFactory().createServerSocket(0, 1, loopback);
@@ -117,9 +124,21 @@ class PemKeySocketFactoryTest {
             });
             new Thread(answer).start();
 
-            assertThatThrownBy(((SSLSocket) socket)::startHandshake)
-                    .isInstanceOf(SSLHandshakeException.class)
-                    .hasMessageContaining("PKIX");
+            ((SSLSocket) socket).startHandshake();
         }
+    }
+
+    @Test
+    void anExpiredCertificateIsAcceptedOnlyIfItIsThisNodes() throws Exception {
+        TestCertificates ca = TestCertificates.in(directory.resolve("cluster"));
+        TestCertificates.Issued own = ca.issue(-1, "n1", "IP:127.0.0.1");
+        TestCertificates.Issued other = ca.issue(-1, "n2", "IP:127.0.0.1");
+        connection.putAll(Map.of("sslmode", "verify-ca", "sslrootcert", ca.ca().toString()));
+        assertThatThrownBy(() -> handshake(own)).matches(CertificateDates::isExpiry);
+
+        PemKeySocketFactory.ignoreDatesOf(own.certificate(), connection);
+
+        handshake(own);
+        assertThatThrownBy(() -> handshake(other)).matches(CertificateDates::isExpiry);
     }
 }

@@ -5,6 +5,7 @@ import static org.pgregent.rest.health.Finding.warning;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.cert.CertificateException;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.time.Instant;
@@ -18,6 +19,7 @@ import org.pgregent.config.Renewal;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.rest.health.Finding.Check;
 
@@ -37,12 +39,48 @@ final class CertificateChecks {
                 .filter(server -> !server.embedded())
                 .flatMap(server -> server.certificate().stream())
                 .filter(certificate -> Renewal.hasFailed(certificate, now))
-                .flatMap(certificate -> Stream.of(
-                                certificate.getSubjectX500Principal().getName().replaceFirst("^CN=", ""))
+                .flatMap(certificate -> Stream.of(owner(certificate))
                         .filter(node -> cluster.members().stream()
                                 .noneMatch(member -> member.name().value().equals(node)))
                         .map(node -> notRenewed("of " + node, certificate, now, "on a database node, and then there")))
                 .toList();
+    }
+
+    static String owner(X509Certificate certificate) {
+        return certificate.getSubjectX500Principal().getName().replaceFirst("^CN=", "");
+    }
+
+    static boolean hasExpired(X509Certificate certificate, Instant now) {
+        return certificate.getNotAfter().toInstant().isBefore(now);
+    }
+
+    /** Returns whether the file begins with an expired certificate that is not a CA's. */
+    static boolean isExpiredIdentity(Path file, Instant now) {
+        try {
+            X509Certificate first = PemFile.read(file).certificates().get(0);
+            return first.getBasicConstraints() < 0 && hasExpired(first, now);
+        } catch (IOException reportedAsAFinding) {
+            return false;
+        }
+    }
+
+    /** An agent whose TLS handshake fails is running. Returns empty if the request has failed for another reason. */
+    static Optional<NodeReport> afterFailedRequest(NodeName member, Throwable failure) {
+        if (CertificateDates.isExpiry(failure)) {
+            return Optional.of(new NodeReport(
+                    List.of(), Optional.empty(), Set.of(NodeReport.Fact.CERTIFICATE_EXPIRED), List.of(), Map.of()));
+        }
+        for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+            if (cause instanceof CertificateException) {
+                Finding rejected = warning(
+                        Check.CERTIFICATE,
+                        "The agent of %s answers, but its certificate is rejected: %s"
+                                .formatted(member, cause.getMessage()),
+                        "Check the clocks, and that all nodes have the same CA");
+                return Optional.of(new NodeReport(List.of(rejected), Optional.empty(), Set.of(), List.of(), Map.of()));
+            }
+        }
+        return Optional.empty();
     }
 
     private static Finding notRenewed(String which, X509Certificate certificate, Instant now, String where) {

@@ -98,10 +98,14 @@ final class ClusterChecks {
                 .flatMap(Optional::stream)
                 .forEach(findings::add);
         findings.sort(Comparator.comparing(Finding::severity).thenComparing(Finding::check));
-        return Stream.concat(
-                        down ? Stream.of(Outage.of(survey).cause()) : Stream.empty(),
-                        findings.stream().distinct())
-                .toList();
+        if (down) {
+            findings.add(0, Outage.of(survey).cause());
+        }
+        // Expired certificates cause most other problems, and defeat their remedies. Only a second primary is worse.
+        if (!survey.expired().isEmpty() && survey.serving().size() < 2) {
+            findings.add(0, Finding.expiredCertificates(survey.expired()));
+        }
+        return findings.stream().distinct().toList();
     }
 
     static Finding dcs(Survey survey, boolean down) {

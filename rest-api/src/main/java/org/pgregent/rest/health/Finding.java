@@ -76,6 +76,16 @@ public record Finding(Check check, Severity severity, String problem, String rem
         return new Finding(check, false, problem, remedy);
     }
 
+    public static Finding expiredCertificates(Collection<String> machines) {
+        String problem =
+                machines.size() == 1 ? "The certificate of %s has expired" : "The certificates of %s have expired";
+        return new Finding(
+                Check.CERTIFICATE,
+                true,
+                problem.formatted(list(machines, "and")) + ", so new TLS connections fail",
+                "Run 'sudo regent renew' there or, with a CA of your own, replace the files and reload");
+    }
+
     public Map<String, Object> toJson() {
         Map<String, Object> json = new LinkedHashMap<>();
         json.put("check", check.label());

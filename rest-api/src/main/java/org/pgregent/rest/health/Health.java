@@ -105,7 +105,7 @@ public final class Health {
         reports.forEach((member, report) -> report.commits().ifPresent(state -> states.put(member, state)));
         servers.keySet().removeAll(states.keySet());
         servers.forEach((member, answer) -> answer.join().ifPresent(state -> states.put(member, state)));
-        Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join());
+        Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join(), clock.wall());
         List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
         return HealthJson.of(survey, findings, degradedFor(findings));
     }
@@ -134,7 +134,8 @@ public final class Health {
                         reports,
                         Set.of(),
                         states,
-                        dcsServers.known(METRICS_AGE_MAX).orElse(List.of())))
+                        dcsServers.known(METRICS_AGE_MAX).orElse(List.of()),
+                        clock.wall()))
                 .findings(clock.wall());
     }
 
@@ -202,7 +203,7 @@ public final class Health {
                                 "%s was not checked, because its agent returned status %d"
                                         .formatted(member, response.statusCode()),
                                 "Run 'regentctl health' on that node"))))
-                .exceptionally(noAnswer -> Optional.empty());
+                .exceptionally(failure -> CertificateChecks.afterFailedRequest(member, failure));
     }
 
     /** PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time. */

@@ -41,9 +41,7 @@ final class HealthJson {
                                         cause.problem(),
                                         cause.remedy()))
                         .orElseGet(() -> primary + standbys(survey)));
-        json.put(
-                "forecast",
-                down ? Outage.of(survey).forecast() : Forecast.of(survey).sentence(survey));
+        json.put("forecast", forecast(survey, down));
         json.put(
                 "status",
                 first.map(cause -> cause.critical() ? "critical" : "warning").orElse("ok"));
@@ -54,6 +52,13 @@ final class HealthJson {
                 "dcs_serving", survey.dcs().stream().filter(Dcs.Server::serving).count());
         json.put("reported_by", survey.me().value());
         return json;
+    }
+
+    private static String forecast(Survey survey, boolean down) {
+        if (!survey.expired().isEmpty()) {
+            return "Until the renewal, only the connections that are open keep working, and a failover may be impossible";
+        }
+        return down ? Outage.of(survey).forecast() : Forecast.of(survey).sentence(survey);
     }
 
     /** A primary that runs knows best, because its standbys also receive the WAL of commits that never return. */

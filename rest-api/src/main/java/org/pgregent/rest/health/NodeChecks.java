@@ -111,6 +111,9 @@ public final class NodeChecks {
         server.flatMap(Diagnostics.Server::certificate).map(dataDir::resolve).ifPresent(certificates::add);
         certificates.forEach(
                 file -> CertificateChecks.certificate(name, file, now).ifPresent(findings::add));
+        if (certificates.stream().anyMatch(file -> CertificateChecks.isExpiredIdentity(file, now))) {
+            report.facts().add(Fact.CERTIFICATE_EXPIRED);
+        }
         Optional<Finding> obstacle = running.flatMap(this::obstacle);
         obstacle.ifPresent(findings::add);
         if (running.isEmpty() || obstacle.isPresent()) {

@@ -43,6 +43,8 @@ record NodeReport(
     enum Fact {
         /** PostgreSQL is not running, or no guard could stop it. */
         CANNOT_LEAD,
+        /** The other nodes and the DCS reject new connections from and to this node. */
+        CERTIFICATE_EXPIRED,
         /** This agent contains a DCS server. */
         HOSTS_DCS_SERVER,
         /** Some or all commits do not wait until a standby has flushed them. */

@@ -1,5 +1,6 @@
 package org.pgregent.rest.health;
 
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -33,7 +34,8 @@ record Survey(
         Map<NodeName, NodeReport> reports,
         Set<NodeName> silent,
         Map<NodeName, State> servers,
-        List<Dcs.Server> dcs) {
+        List<Dcs.Server> dcs,
+        Instant time) {
 
     ClusterView cluster() {
         return cycle.map(Cycle::cluster).orElse(ClusterView.UNKNOWN);
@@ -95,7 +97,31 @@ record Survey(
     }
 
     boolean lacksMajority() {
-        return !dcs.isEmpty() && spareDcsServers() < 0;
+        long unknown = dcs.stream().filter(this::cannotBeProbed).count();
+        return !dcs.isEmpty() && spareDcsServers() + unknown < 0;
+    }
+
+    /** A probe needs a new TLS connection, but the server may still serve on those that are open. */
+    private boolean cannotBeProbed(Dcs.Server server) {
+        return !server.serving() && (has(me, NodeReport.Fact.CERTIFICATE_EXPIRED) || presentsExpired(server));
+    }
+
+    private boolean presentsExpired(Dcs.Server server) {
+        return server.certificate().isPresent()
+                && CertificateChecks.hasExpired(server.certificate().get(), time);
+    }
+
+    /** Returns the names of the members and DCS servers whose certificates have expired. */
+    SortedSet<String> expired() {
+        SortedSet<String> names = new TreeSet<>();
+        reports.keySet().stream()
+                .filter(name -> has(name, NodeReport.Fact.CERTIFICATE_EXPIRED))
+                .forEach(name -> names.add(name.value()));
+        dcs.stream()
+                .filter(this::presentsExpired)
+                .forEach(server ->
+                        names.add(CertificateChecks.owner(server.certificate().orElseThrow())));
+        return names;
     }
 
     long spareDcsServers() {
@@ -116,7 +142,7 @@ record Survey(
     /** Returns the DCS servers that do not serve, except those in the agents of these members. */
     List<HostPort> idleDcsServersBeside(Collection<String> names) {
         List<HostPort> idle = new ArrayList<>(dcs.stream()
-                .filter(server -> !server.serving())
+                .filter(server -> !server.serving() && !cannotBeProbed(server))
                 .map(Dcs.Server::address)
                 .toList());
         for (String name : isEmbedded() ? names : List.<String>of()) {

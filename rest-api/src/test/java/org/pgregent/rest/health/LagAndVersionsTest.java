@@ -107,7 +107,8 @@ class LagAndVersionsTest {
     }
 
     private static List<Finding> findings(Cycle cycle, Map<NodeName, NodeReport> reports) {
-        return new ClusterChecks(new Survey(N1, Optional.of(cycle), Map.of(), reports, Set.of(), Map.of(), List.of()))
+        return new ClusterChecks(new Survey(
+                        N1, Optional.of(cycle), Map.of(), reports, Set.of(), Map.of(), List.of(), cycle.wall()))
                 .findings(cycle.wall());
     }
 
