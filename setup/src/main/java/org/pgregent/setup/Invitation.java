@@ -41,6 +41,22 @@ import picocli.CommandLine.Option;
  */
 final class Invitation implements AutoCloseable {
 
+    private static final String HOW_TO_JOIN = """
+            On %s, run:
+
+                sudo regent join %s
+
+            The token is valid until %s. Any machine that joins with it receives the cluster's secrets.
+            Other users of a machine can see a command line; if it has any, run 'sudo regent join' and paste the token.""";
+
+    /** An intruder may be watching the process list, so the token is not an argument. */
+    private static final String HOW_TO_ROTATE = """
+            On %s, run 'sudo regent rotate -', and paste this token:
+
+                %s
+
+            The token is valid until %s. Any machine that joins with it receives the cluster's secrets.""";
+
     private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
     private static final Duration POLL = Duration.ofMillis(500);
 
@@ -154,7 +170,7 @@ final class Invitation implements AutoCloseable {
     List<Node> gather(int count, List<HostPort> ownEndpoints, Admission admission)
             throws IOException, InterruptedException {
         String machines = count == 1 ? "the other machine" : "each of the other " + count + " machines";
-        return gather(count, machines, "join", guest -> {
+        return gather(count, machines, HOW_TO_JOIN, guest -> {
             admission.check(guest.node());
             List<HostPort> mustReach = new ArrayList<>(ownEndpoints);
             nodes().forEach(other -> mustReach.addAll(other.endpoints()));
@@ -172,7 +188,7 @@ final class Invitation implements AutoCloseable {
 
     /** Prints the token and waits for the machines with these names, which already belong to the cluster. */
     List<Node> gatherMembers(List<String> names) throws IOException, InterruptedException {
-        return gather(names.size(), String.join(" and ", names), "rotate", guest -> {
+        return gather(names.size(), String.join(" and ", names), HOW_TO_ROTATE, guest -> {
             if (!names.contains(guest.node().name())) {
                 throw new SetupException(
                         guest.node().name() + " is not among the machines that this rotation waits for: " + names);
@@ -180,18 +196,11 @@ final class Invitation implements AutoCloseable {
         });
     }
 
-    private List<Node> gather(int count, String machines, String command, GuestCheck check)
+    private List<Node> gather(int count, String machines, String instructions, GuestCheck check)
             throws IOException, InterruptedException {
         if (count > 0) {
             inBackground(this::accept);
-            System.out.println(
-                    """
-                    On %s, run:
-
-                        sudo regent %s %s
-
-                    The token is valid until %s. Any machine that joins with it receives the cluster's secrets.
-                    Other users of a machine can see a command line; if it has any, run 'sudo regent %2$s%s' and paste the token.""".formatted(machines, command, token.text(), token.expiry(), command.equals("join") ? "" : " -"));
+            System.out.println(instructions.formatted(machines, token.text(), token.expiry()));
         }
         while (guests.size() < count) {
             if (token.isExpired()) {

@@ -29,9 +29,8 @@ import picocli.CommandLine.Parameters;
             "",
             "Examples",
             "  sudo regent rotate                    on a database node",
-            "  sudo regent rotate --without n3       the same, if n3 was stolen; its files then open nothing",
-            "  sudo regent rotate regent1-...        on each other machine",
-            "  sudo regent rotate -                  the same, but prompts for the token"
+            "  sudo regent rotate --without n3       the same, if n3 was stolen",
+            "  sudo regent rotate -                  on each other machine; prompts for the token"
         })
 public final class RotateCommand extends SetupCommand {
 

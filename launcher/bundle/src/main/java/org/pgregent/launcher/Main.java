@@ -127,6 +127,8 @@ public final class Main implements Callable<Integer> {
 
     private static final int CLEANUP_SECONDS = 3;
 
+    private static final String CTL = "ctl";
+
     @Spec
     private CommandSpec spec;
 
@@ -206,7 +208,7 @@ public final class Main implements Callable<Integer> {
     private boolean filesAtStart;
 
     public static void main(String[] arguments) {
-        if (arguments.length > 0 && arguments[0].equals("ctl")) {
+        if (arguments.length > 0 && arguments[0].equals(CTL)) {
             CtlMain.main(Arrays.copyOfRange(arguments, 1, arguments.length));
             return;
         }
@@ -358,8 +360,19 @@ public final class Main implements Callable<Integer> {
         @Parameters(index = "0")
         private Path source;
 
+        /** The argument as the user has typed it. */
+        @Option(names = "--given")
+        private String given = "";
+
+        @Spec
+        private CommandSpec spec;
+
         @Override
         public Integer call() {
+            // Anybody may have put a file with the name of a command into the current directory.
+            if (given.equals(CTL) || spec.parent().subcommands().containsKey(given)) {
+                return 0;
+            }
             return reportingErrors(() -> {
                 Document document = PrivilegeDrop.readConfiguration(Optional.of(source), System.getenv());
                 List<String> command = new Main()

@@ -25,6 +25,16 @@ class ExpiredCertificatesIT {
             timeout 120 sh -c 'until sudo -u postgres psql -Xc "CREATE TABLE kept ()"; do sleep 1; done'
             """;
 
+    /** Imitates the restrictions of pgregent-renew.service. */
+    private static final String CONFINED_RENEWAL = """
+            unshare --mount sh -ec '
+                mount --bind /etc/pgregent /etc/pgregent
+                mount -t tmpfs none /tmp
+                for directory in / /etc /usr /run /var/lib/postgresql; do mount -o remount,bind,ro $directory; done
+                setpriv --no-new-privs --bounding-set -all,+chown,+dac_override,+fowner,+kill,+setgid,+setuid \\
+                    regent renew --if-due'
+            """;
+
     @RegisterExtension
     final GuideCluster cluster = new GuideCluster();
 
@@ -46,7 +56,7 @@ class ExpiredCertificatesIT {
 
         n2.run("regent renew");
         assertHealthNamesTheCertificates(n2);
-        n1.run("regent renew");
+        n1.run(CONFINED_RENEWAL);
         cluster.node(3).run("regent renew");
         n1.awaitStandbys();
         n2.await("regentctl health", "^OK");

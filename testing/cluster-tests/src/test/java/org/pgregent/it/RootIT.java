@@ -83,6 +83,14 @@ class RootIT {
                 .contains("does not run as root");
     }
 
+    @Test
+    void aFileWithTheNameOfACommandIsNotAConfiguration() throws Exception {
+        run("echo '[' | tee recover other").succeeds();
+        String withoutCluster = "unshare --mount sh -c '[ ! -d /etc/pgregent ] || mount -t tmpfs none /etc/pgregent && %s'";
+        assertThat(run(withoutCluster.formatted("bin/regent recover")).exitsWith(1)).contains("servers.yml does not exist");
+        assertThat(run("bin/regent other").exitsWith(1)).contains(directory + "/other");
+    }
+
     /** The attacker uses the secret of an earlier warm-up, which would work if it were a constant. */
     @Test
     void aLocalUserCannotAnswerForTheQuorumOfAWarmUp() throws Exception {

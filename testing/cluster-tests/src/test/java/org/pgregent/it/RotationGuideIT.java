@@ -75,7 +75,7 @@ class RotationGuideIT {
             SetupProcess first = n2.start(rotate, "y\ny\n");
             assertThat(stolen.start("regent rotate " + first.token(), "").exitsWith(1))
                     .contains("n3 is not among");
-            n1.start(page.block("regent1-").replaceFirst("regent1-\\S*", first.token()), "")
+            n1.start(page.block("token"), first.token() + "\n")
                     .exitsWith(1);
             assertThat(first.exitsWith(1)).contains("true altered", "repeat the commands on all machines");
             // The thief was locked out before the first new file was written.
@@ -95,7 +95,7 @@ class RotationGuideIT {
                 System.out.println(each.succeeds());
                 assertThat(each.text())
                         .contains("The secrets are replaced on n1, n2.")
-                        .doesNotContain("WARNING", secret(n1, "superuser"));
+                        .doesNotContain("WARNING", "rotate regent1-", secret(n1, "superuser"));
             }
             GuideCluster.printTime("from the stop of the agents to the end of the rotation", began);
             client.execute("INSERT INTO kept VALUES ('rotated')");
