@@ -32,6 +32,7 @@ import picocli.CommandLine.Parameters;
             "",
             "Install pgBackRest on every node first. 'verify' restores a copy on a standby, recovers it up to the present, checks it with pg_amcheck, and removes it;"
                     + " the agents also do that weekly. 'disable' leaves the repository as it is."
+                    + " After 'regent rotate', 'trust' declares that nobody else has had the repository's keys."
         },
         footer = {
             "",
@@ -47,6 +48,7 @@ final class BackupCommand extends CtlCommand {
         now,
         list,
         verify,
+        trust,
         disable
     }
 
@@ -101,16 +103,17 @@ final class BackupCommand extends CtlCommand {
         switch (action) {
             case enable -> enable(cluster(name), state);
             case now -> BackupAgent.leader(this, state).run("backup", Map.of("full", full));
-            case list ->
-                BackupListing.lines(new BackupAgent(this, members.get(0)).ask("list", BackupList.class))
-                        .forEach(terminal()::println);
-            case verify ->
-                BackupAgent.named(
-                                this,
-                                state,
-                                member.orElse(members.get(Math.min(1, members.size() - 1))
-                                        .name()))
-                        .run("verify", Map.of());
+            case list -> {
+                BackupAgent agent = new BackupAgent(this, members.get(0));
+                BackupListing.lines(agent.ask("list", BackupList.class)).forEach(terminal()::println);
+                BackupTrust.of(agent).printNotes();
+            }
+            case verify -> {
+                String standby = members.get(Math.min(1, members.size() - 1)).name();
+                BackupAgent agent = BackupAgent.named(this, state, member.orElse(standby));
+                agent.run("verify", BackupTrust.of(agent).confirmRestore(Optional.empty()));
+            }
+            case trust -> trust(cluster(name), state);
             case disable -> disable(cluster(name), state);
         }
         return 0;
@@ -146,7 +149,8 @@ final class BackupCommand extends CtlCommand {
         Map<String, Object> request = Map.of(
                 BackupSettings.KEY, section, "options", repository.lines(location, true, terminal(), environment()));
 
-        if (former.isPresent() && !same) {
+        BackupTrust trust = BackupTrust.of(this, cluster);
+        if (former.isPresent() && !same && trust.isTrusted()) {
             confirm("The nodes will forget the present repository, with its keys and passphrase.");
         }
         List<Member> toRestart;
@@ -165,10 +169,10 @@ final class BackupCommand extends CtlCommand {
                 cluster,
                 Map.of(
                         BackupSettings.KEY,
-                        section,
+                        trust.enabling(section, state),
                         "parameters",
                         Json.ordered("archive_mode", "on", "archive_command", "false", "archive_library", null)));
-        awaitRepository(state, id, former);
+        awaitRepository(state, id, same || trust.isTrusted() ? former : Optional.empty());
         if (!toRestart.isEmpty() && state.members().stream().anyMatch(each -> !each.leads() && each.mayLead())) {
             new Rollout(new RestartedServers(cluster, connector().api(), state.members(), toRestart, true), terminal())
                     .run(Duration.ofMinutes(2), Duration.ofMillis(250));
@@ -236,18 +240,33 @@ final class BackupCommand extends CtlCommand {
         new GenerationDialog(this, state).confirmName();
     }
 
+    private void trust(Cluster cluster, ClusterState state) throws CtlException {
+        BackupSettings settings = settings(cluster)
+                .orElseThrow(() -> new CtlException("backups are not enabled: run 'regentctl backup enable'"));
+        if (settings.trusted()) {
+            terminal().println("The repository is already trusted.");
+            return;
+        }
+        confirm("Drills and clones will restore from the repository again. " + BackupTrust.RISK);
+        patch(cluster, Map.of(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, true)));
+        terminal().println("The repository is trusted.");
+        BackupAgent.leader(this, state).run("backup", Map.of("full", true));
+    }
+
     private void disable(Cluster cluster, ClusterState state) throws CtlException {
         Optional<BackupSettings> former = settings(cluster);
         if (former.isPresent()) {
-            confirm("Later commits will be in no backup, and the nodes forget the repository's keys and passphrase.");
+            BackupTrust trust = BackupTrust.of(this, cluster);
+            confirm("Later commits will be in no backup"
+                    + (trust.isTrusted() ? ", and the nodes forget the repository's keys and passphrase." : "."));
             patch(
                     cluster,
                     Json.ordered(
                             BackupSettings.KEY,
-                            Json.ordered("id", null, "repo", null, "keep_days", null),
+                            trust.disabling(),
                             "parameters",
                             Map.of("archive_command", BackupSettings.NO_ARCHIVE)));
-            awaitRepository(state, "", former);
+            awaitRepository(state, "", trust.isTrusted() ? former : Optional.empty());
         }
         terminal().println("Backups are disabled. Nothing was deleted from the repository.");
     }

@@ -1,5 +1,6 @@
 package org.pgregent.ctl;
 
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -36,6 +37,12 @@ final class RestoreCommand extends CtlCommand {
     @Mixin
     private RestoreOptions target = new RestoreOptions();
 
+    @Option(
+            names = "--from",
+            paramLabel = "REPO",
+            description = "With --to: a repository that was given up after 'regent rotate'.")
+    private Optional<String> from = Optional.empty();
+
     @Option(names = "--discard", description = "Cancel a running restore or drill, and remove the copy.")
     private boolean discard;
 
@@ -70,8 +77,8 @@ final class RestoreCommand extends CtlCommand {
             throw new CtlException(
                     "specify one of --to TIME, --discard, --replace-cluster, --cancel and --discard-former");
         }
-        if (target.isGiven() && !target.hasTime()) {
-            throw new CtlException("--set, --timeline and --accept-gap need --to TIME or --to latest");
+        if ((target.isGiven() || from.isPresent()) && !target.hasTime()) {
+            throw new CtlException("--from, --set, --timeline and --accept-gap need --to TIME or --to latest");
         }
         ClusterState state = lastKnownState(name);
         GenerationDialog dialog = new GenerationDialog(this, state);
@@ -98,7 +105,9 @@ final class RestoreCommand extends CtlCommand {
     }
 
     private void restore(BackupAgent agent) throws CtlException {
-        agent.run("restore", target.request(terminal()).fields());
+        Map<String, Object> request = new HashMap<>(target.request(terminal()).fields());
+        request.putAll(BackupTrust.of(agent).confirmRestore(from));
+        agent.run("restore", request);
     }
 
     /** An operator who has interrupted the command to correct the time must not get the first one. */
@@ -117,6 +126,8 @@ final class RestoreCommand extends CtlCommand {
             dialog.requireAbleMembers();
             if (target.hasTime()) {
                 restore(agent);
+            } else {
+                BackupTrust.of(agent).confirmRestore(from);
             }
             RestoredContent content = agent.ask("copy", RestoredContent.class);
             if (!target.hasTime()) {

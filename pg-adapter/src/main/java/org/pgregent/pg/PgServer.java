@@ -175,14 +175,14 @@ final class PgServer {
             throws PostgresException, InterruptedException {
         Optional<String> conninfo = files.value("primary_conninfo");
         Optional<String> slot = files.value("primary_slot_name");
-        Optional<String> restore = files.value("restore_command");
+        String restore = files.value("restore_command").orElse("");
         writeFiles(settings, role, deadline);
         applied = Optional.of(settings);
         int major = PgVersions.ofDataDirectory(config.dataDir());
         boolean upstreamChanged =
                 !conninfo.equals(files.value("primary_conninfo")) || !slot.equals(files.value("primary_slot_name"));
         boolean restart = upstreamChanged && !PgVersions.CONNINFO_RELOADABLE.isIn(major)
-                || !restore.equals(files.value("restore_command"))
+                || !restore.equals(files.value("restore_command").orElse(""))
                         && !PgVersions.RESTORE_COMMAND_RELOADABLE.isIn(major);
         if (restart) {
             stop(StopMode.FAST, deadline);

@@ -54,6 +54,7 @@ final class NodeRotation {
         /** Takes one of {@link PasswordChange.Poolers}. */
         END_SESSIONS,
         ERASE_QUORUM,
+        DISTRUST_BACKUPS,
         REPLACE_FILES,
         SET_PASSWORDS,
         START_AGENT,
@@ -200,6 +201,11 @@ final class NodeRotation {
             case AWAIT_PAUSE -> awaitPause();
             case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
             case ERASE_QUORUM -> eraseQuorum(config, config.stateDir());
+            case DISTRUST_BACKUPS -> {
+                if (server.isPresent()) {
+                    ExposedBackups.distrust(server.get());
+                }
+            }
             case REPLACE_FILES -> replaceFiles();
             case SET_PASSWORDS -> {
                 if (isPrimary()) {

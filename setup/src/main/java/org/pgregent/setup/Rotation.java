@@ -172,6 +172,7 @@ final class Rotation {
 
                 PostgreSQL keeps running. While the agents restart, there is no failover, and their health checks fail.
                 The network sessions of %s are ended, and it then needs its new password.
+                The keys of a backup repository are not replaced, so it is not trusted afterwards.
                 """.formatted(
                         settings.scope(),
                         String.join(", ", machines),
@@ -225,6 +226,7 @@ final class Rotation {
         }
         // Every machine gives up the former quorum before any gets the new secret, so there are never two quorums.
         perform(invitation, Step.ERASE_QUORUM, "");
+        perform(invitation, Step.DISTRUST_BACKUPS, "");
         invitation.report("Replacing the certificates and the secrets.");
         perform(invitation, Step.REPLACE_FILES, "");
         perform(invitation, Step.SET_PASSWORDS, "");
@@ -242,6 +244,7 @@ final class Rotation {
                 notes.add("The cluster was paused before, and stays paused until you run 'regentctl resume'.");
             }
         }
+        notes.add(ExposedBackups.advice(server.dynamicConfiguration()));
         pending.delete();
         perform(invitation, Step.FINISH, "");
         invitation.finish(Terminal.harmless(summary(notes)));
@@ -330,7 +333,7 @@ final class Rotation {
     private String summary(List<String> notes) {
         return """
 
-                The secrets are replaced on %s. The files of other machines no longer open this cluster.
+                The secrets are replaced on %s. The files of other machines no longer open these nodes.
                 %s
                 Give the clients %s in place of the bundle, so that they stop trusting the former CA.
                 The new passwords are in %s.""".formatted(

@@ -67,7 +67,9 @@ class PackageIT {
             assertThat(root.resolve(file)).isNotEmptyFile();
         }
         assertThat(root.resolve("etc/pgregent").toFile().list()).containsExactly("node.yml.sample");
-        assertThat(root.resolve("lib/systemd/system/pgregent-renew.service")).content().contains("ProtectSystem=strict", "ReadWritePaths=/etc/pgregent");
+        assertThat(root.resolve("lib/systemd/system/pgregent-renew.service"))
+                .content()
+                .contains("ProtectSystem=strict", "ReadWritePaths=/etc/pgregent");
         assertThat(root.resolve("lib/systemd/system/pgregent.service"))
                 .content()
                 .contains(

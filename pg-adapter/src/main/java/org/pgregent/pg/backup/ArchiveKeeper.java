@@ -189,7 +189,10 @@ final class ArchiveKeeper implements AutoCloseable {
     /** Returns whether nothing is left to do. */
     private boolean archiveInherited(Server server, Observation seen)
             throws IOException, InterruptedException, SQLException {
-        String restore = seen.restoreCommand(config.get()).orElse(server.restoreCommand());
+        // A file in an untrusted repository proves nothing. pgBackRest accepts a duplicate only if it is identical.
+        Optional<String> restore = BackupSettings.forbidRestores(seen.settings().dynamic())
+                ? Optional.empty()
+                : Optional.of(seen.restoreCommand(config.get()).orElse(server.restoreCommand()));
         boolean archiverWorks = Files.exists(wal().resolve("archive_status/%08X.history.done"
                 .formatted(seen.postgres().wal().timeline().orElseThrow().number())));
         Timeline first =
@@ -219,12 +222,12 @@ final class ArchiveKeeper implements AutoCloseable {
     }
 
     /** Returns false if the file needs another attempt. A failure proves something only while the archive works for other files. */
-    private boolean isArchived(String file, String restore, Server server, boolean archiverWorks)
+    private boolean isArchived(String file, Optional<String> restore, Server server, boolean archiverWorks)
             throws IOException, InterruptedException {
         // Many commands fail on a duplicate, and some overwrite it.
         Path fetched = wal().resolve("pgregent.fetched");
         try {
-            if (!restore.isBlank() && run(restore, file, fetched)) {
+            if (restore.isPresent() && run(restore.get(), file, fetched)) {
                 return true;
             }
         } finally {
@@ -241,7 +244,7 @@ final class ArchiveKeeper implements AutoCloseable {
         } else if (run(server.archiveCommand(), file, wal().resolve(file))) {
             LOG.info("Archived {}, which the former primary had left behind", file);
             return true;
-        } else if (restore.isBlank() && hasArchivedAfter(file) && !failedOnce.add(file)) {
+        } else if (restore.isPresent() && restore.get().isBlank() && hasArchivedAfter(file) && !failedOnce.add(file)) {
             LOG.warn(
                     "archive_command failed for {}, probably because the archive has it. With a restore_command, the agent could confirm that",
                     file);

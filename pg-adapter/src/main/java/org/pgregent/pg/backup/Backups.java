@@ -325,6 +325,8 @@ public final class Backups implements AutoCloseable {
                         backup.toJson(),
                         "restore",
                         restores.job.toJson(),
+                        "settings",
+                        seen.map(Observation::backupSection).orElse(Map.of()),
                         "connection",
                         BackupSettings.quoted(restores.copy.connection()),
                         "id",
@@ -347,6 +349,7 @@ public final class Backups implements AutoCloseable {
             throws PostgresException, IOException, InterruptedException {
         RepositoryReports reports = new RepositoryReports(
                 repository, sql, seen.filter(Observation::isPrimary).isPresent());
+        RepositoryTrust trust = new RepositoryTrust(seen.flatMap(Observation::backup), repository);
         return switch (String.valueOf(request.get("action"))) {
             case "prepare" -> reports.prepare(request.get("options") instanceof List<?> options ? options : List.of());
             case "forget" ->
@@ -361,6 +364,7 @@ public final class Backups implements AutoCloseable {
                 reports.takeOver();
                 yield Map.of();
             }
+            case "exposure" -> Map.of("unexposed", trust.isUnexposed());
             case "options" -> Map.of("options", repository.options());
             case "mark" -> Map.of("name", mark(repository));
             case "timeline" ->
@@ -377,8 +381,9 @@ public final class Backups implements AutoCloseable {
             case "backup" ->
                 backup.start(
                         "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
-            case "verify" -> restores.startDrill(repository);
-            case "restore" -> restores.startRestore(repository, RestoreRequest.of(request));
+            case "verify" -> restores.startDrill(trust.toRestoreFrom(request));
+            case "restore" ->
+                restores.startRestore(trust.toRestoreFrom(request), trust.isFormer(), RestoreRequest.of(request));
             default ->
                 throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
         };

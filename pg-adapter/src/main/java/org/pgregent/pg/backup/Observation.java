@@ -1,6 +1,7 @@
 package org.pgregent.pg.backup;
 
 import java.util.Comparator;
+import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
@@ -16,6 +17,10 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
 
     public Optional<BackupSettings> backup() {
         return BackupSettings.of(settings.dynamic());
+    }
+
+    Map<String, Object> backupSection() {
+        return new DynamicConfig(settings.dynamic()).section(BackupSettings.KEY);
     }
 
     public boolean isPrimary() {
@@ -41,6 +46,9 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
 
     /** A standby runs the drills if there is one, to spare the primary's disk. */
     boolean runsDrills() {
+        if (BackupSettings.forbidRestores(settings.dynamic())) {
+            return false;
+        }
         return cluster.members().stream()
                         .filter(member -> member.replicationState().equals(Optional.of("streaming")))
                         .map(MemberView::name)

@@ -76,11 +76,11 @@ public final class RestoreJobs {
         return job.start(DRILL, progress -> drill(repository, progress));
     }
 
-    Map<String, Object> startRestore(Repository repository, RestoreRequest request)
+    Map<String, Object> startRestore(Repository repository, boolean former, RestoreRequest request)
             throws PostgresException, InterruptedException {
         requireUnusedCopy();
         job.stop(DRILL::equals);
-        return job.start("restore " + request.options(), progress -> restore(repository, request, progress));
+        return job.start("restore " + request.options(), progress -> restore(repository, former, request, progress));
     }
 
     Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
@@ -131,10 +131,10 @@ public final class RestoreJobs {
                 .get("name"));
     }
 
-    private String restore(Repository repository, RestoreRequest request, Consumer<String> progress)
+    private String restore(Repository repository, boolean former, RestoreRequest request, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         if (!copy.isComplete()) {
-            copy.restore(repository, plan(repository, request, progress), progress);
+            copy.restore(repository, plan(repository, former, request, progress), progress);
         } else if (!copy.content().atTarget() || !copy.content().options().equals(request.options())) {
             // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
             throw new PostgresException(
@@ -146,7 +146,7 @@ public final class RestoreJobs {
                 + files.config().name() + ". The cluster is unchanged.";
     }
 
-    private RestorePlan plan(Repository repository, RestoreRequest request, Consumer<String> progress)
+    private RestorePlan plan(Repository repository, boolean former, RestoreRequest request, Consumer<String> progress)
             throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
         BackupCatalog database = catalog.databaseFor(request);
@@ -157,6 +157,11 @@ public final class RestoreJobs {
         }
         // This fails before the restore, which may take hours.
         copy.programsOf(database.version());
+        if (former) {
+            // The primary archives elsewhere by now, so its flush would not make this archive complete.
+            return new RestorePlanner(database, ArchiveListing.read(repository, database), Optional.empty())
+                    .plan(request);
+        }
         Optional<Instant> flushed = Optional.of(Instant.now());
         Optional<String> flushFailure = Optional.empty();
         try {

@@ -24,6 +24,9 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     public static final String OWNER = "owner";
     public static final String TRUSTED = "trusted";
 
+    /** The field of a request that says that the operator has confirmed a restore from an untrusted repository. */
+    public static final String ACCEPT_UNTRUSTED = "accept_untrusted";
+
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
     public static final String NO_ARCHIVE = "true";
 
@@ -33,15 +36,28 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
         if (!id.matches("r[0-9a-f]{1,32}")) {
             return Optional.empty();
         }
-        Object declared = section.get(TRUSTED);
-        boolean trusted = declared == null || Conversions.bool(declared).orElse(false);
         return Optional.of(new BackupSettings(
-                id, ownerIn(section), days(section, "keep_days", 1, 14), days(section, "drill_days", 0, 7), trusted));
+                id,
+                ownerIn(section),
+                days(section, "keep_days", 1, 14),
+                days(section, "drill_days", 0, 7),
+                isTrusted(section)));
     }
 
     /** The owner stays in the section while backups are disabled. */
     public static Optional<String> ownerIn(Map<String, Object> section) {
         return Optional.ofNullable(section.get(OWNER)).map(String::valueOf).filter(owner -> !owner.isEmpty());
+    }
+
+    /** The section can also say this while backups are disabled. An invalid value counts as false. */
+    public static boolean isTrusted(Map<String, Object> section) {
+        Object declared = section.get(TRUSTED);
+        return declared == null || Conversions.bool(declared).orElse(false);
+    }
+
+    /** Returns whether the cluster archives to a repository from which nothing may be restored automatically. */
+    public static boolean forbidRestores(Map<String, Object> postgresql) {
+        return of(postgresql).map(backup -> !backup.trusted()).orElse(false);
     }
 
     private static int days(Map<String, Object> section, String key, int least, int fallback) {

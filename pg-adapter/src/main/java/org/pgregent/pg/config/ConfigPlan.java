@@ -222,7 +222,10 @@ public record ConfigPlan(
                 own.putAll(section.recoveryParameters(settings.replication().standbyLeader())));
         removeMalformed(own, warn);
         lines.putAll(own);
-        if (own.containsKey("restore_command") && settings.votes(config.name())) {
+        if (standbyCluster.isEmpty() && BackupSettings.forbidRestores(settings.dynamic())) {
+            // The repository is the cluster's only archive, so an operator's command reads it too, also for pg_rewind.
+            lines.put("restore_command", "");
+        } else if (own.containsKey("restore_command") && settings.votes(config.name())) {
             lines.putIfAbsent("primary_conninfo", NO_UPSTREAM);
         }
         lines.put(

@@ -50,6 +50,14 @@ public final class ReplicaCreation {
     /** Tries each replica creation method in turn. Without a {@code source}, skips the methods that need one. */
     public void run(PostgresSettings settings, Optional<Upstream> source, Deadline deadline)
             throws PostgresException, InterruptedException {
+        if (BackupSettings.forbidRestores(settings.dynamic())) {
+            // The operator's own methods may read the repository too.
+            Upstream member = source.orElseThrow(() -> new PostgresException(
+                    "the backup repository is not trusted, and there is no member to clone from"));
+            LOG.info("Copying {}, because the backup repository is not trusted", member.name());
+            baseBackup.run(settings.options(Program.BASEBACKUP), member, deadline);
+            return;
+        }
         if (source.isPresent() && restoreBackup(settings, source.get(), deadline)) {
             return;
         }

@@ -201,4 +201,18 @@ class ConfigPlanTest {
         assertThat(text).contains("include 'it''s'\n", "log_line_prefix = 'one\\ntwo''\\\\n'\n");
         assertThat(ConfFile.values(text)).containsEntry("log_line_prefix", "one\ntwo'\\n");
     }
+
+    @Test
+    void noRestoreCommandReadsAnUntrustedRepository() {
+        assertThat(restoreCommandWith(Map.of("id", "r1"))).isEqualTo("fetch");
+        assertThat(restoreCommandWith(Map.of("id", "r1", "trusted", false))).isEmpty();
+        assertThat(restoreCommandWith(Map.of("id", "r1", "trusted", "perhaps"))).isEmpty();
+        // Without a repository, the command reads an archive of the operator's own.
+        assertThat(restoreCommandWith(Map.of("trusted", false))).isEqualTo("fetch");
+    }
+
+    private String restoreCommandWith(Map<String, Object> backup) {
+        Map<String, Object> dynamic = Map.of("backup", backup, "recovery_conf", Map.of("restore_command", "fetch"));
+        return plan(Map.of(), dynamic, STANDBY).recovery().getOrDefault("restore_command", "not set");
+    }
 }

@@ -36,6 +36,13 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
                         status.settings().isPresent()
                                 ? BACK_UP
                                 : "Take a new backup on the primary; with pg_basebackup, give it a --label")));
+        if (status.settings().isPresent() && !status.settings().get().trusted()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "The backup repository is not trusted since 'regent rotate', so no drill or clone uses it",
+                    "If a machine was stolen, run 'regentctl backup enable' with a new path, new keys and a new"
+                            + " passphrase; otherwise run 'regentctl backup trust'"));
+        }
         if (status.unconfirmed() > 0) {
             findings.add(warning(
                     Check.ARCHIVE,
@@ -96,6 +103,9 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
     }
 
     private Optional<Finding> drill() {
+        if (!status.settings().orElseThrow().trusted()) {
+            return Optional.empty();
+        }
         int days = status.settings().orElseThrow().drillDays();
         return status.drillFailed()
                 ? Optional.of(warning(

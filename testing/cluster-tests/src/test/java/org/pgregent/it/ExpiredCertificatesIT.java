@@ -15,7 +15,8 @@ class ExpiredCertificatesIT {
 
     private static final String EXPIRE = """
             cd /etc/pgregent
-            openssl x509 -in node.crt -CA ca.crt -CAkey ca.key -set_serial $RANDOM -days 0 -out expired
+            openssl x509 -x509toreq -in node.crt -key node.key -copy_extensions copy |
+                openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -set_serial $RANDOM -days 0 -out expired
             install -g postgres -m 640 expired node.crt
             sudo -u postgres psql -Xc 'SELECT pg_reload_conf(), pg_sleep(1)'
             """;

@@ -86,8 +86,10 @@ class RootIT {
     @Test
     void aFileWithTheNameOfACommandIsNotAConfiguration() throws Exception {
         run("echo '[' | tee recover other").succeeds();
-        String withoutCluster = "unshare --mount sh -c '[ ! -d /etc/pgregent ] || mount -t tmpfs none /etc/pgregent && %s'";
-        assertThat(run(withoutCluster.formatted("bin/regent recover")).exitsWith(1)).contains("servers.yml does not exist");
+        String withoutCluster =
+                "unshare --mount sh -c '[ ! -d /etc/pgregent ] || mount -t tmpfs none /etc/pgregent && %s'";
+        assertThat(run(withoutCluster.formatted("bin/regent recover")).exitsWith(1))
+                .contains("servers.yml does not exist");
         assertThat(run("bin/regent other").exitsWith(1)).contains(directory + "/other");
     }
 

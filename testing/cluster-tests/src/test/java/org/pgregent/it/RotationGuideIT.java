@@ -19,6 +19,8 @@ import org.pgregent.it.GuideCluster.Machine;
 @Timeout(1800)
 class RotationGuideIT {
 
+    private static final String EXPOSED = "/var/lib/pgbackrest/old";
+
     @RegisterExtension
     final GuideCluster cluster = new GuideCluster();
 
@@ -50,6 +52,8 @@ class RotationGuideIT {
         n1.sql("SET password_encryption = 'scram-sha-256'; CREATE USER pgregent_pooler PASSWORD 'stolen'");
         stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
         n1.sql("CREATE USER backdoor; GRANT pg_read_server_files TO backdoor");
+        stolen.run("regentctl edit-config --force -s postgresql.backup.drill_days=0 -s postgresql.backup.trusted=true");
+        n1.run("BACKUP_PASSPHRASE=stolen regentctl backup enable --encrypt --repo " + EXPOSED);
         n1.sql("ALTER SYSTEM SET recovery_end_command = 'true altered'");
         cluster.raiseServersVersion();
         String superuser = secret(stolen, "superuser");
@@ -75,8 +79,7 @@ class RotationGuideIT {
             SetupProcess first = n2.start(rotate, "y\ny\n");
             assertThat(stolen.start("regent rotate " + first.token(), "").exitsWith(1))
                     .contains("n3 is not among");
-            n1.start(page.block("token"), first.token() + "\n")
-                    .exitsWith(1);
+            n1.start(page.block("token"), first.token() + "\n").exitsWith(1);
             assertThat(first.exitsWith(1)).contains("true altered", "repeat the commands on all machines");
             // The thief was locked out before the first new file was written.
             assertThat(thief.isValid(60)).isFalse();
@@ -94,7 +97,7 @@ class RotationGuideIT {
             for (SetupProcess each : List.of(second, other)) {
                 System.out.println(each.succeeds());
                 assertThat(each.text())
-                        .contains("The secrets are replaced on n1, n2.")
+                        .contains("The secrets are replaced on n1, n2.", "STILL TO BE CHANGED")
                         .doesNotContain("WARNING", "rotate regent1-", secret(n1, "superuser"));
             }
             GuideCluster.printTime("from the stop of the agents to the end of the rotation", began);
@@ -137,5 +140,37 @@ class RotationGuideIT {
         assertThat(n2.sql("SELECT count(*) FROM kept")).isEqualTo("2");
         assertThat(stolen.sql("SELECT pg_is_in_recovery()")).isEqualTo("t");
         n2.run(page.block("renew"));
+        restoresFromTheExposedRepositoryOnlyOnRequest(page, n2, n1);
+    }
+
+    private static void restoresFromTheExposedRepositoryOnlyOnRequest(DocPage page, Machine primary, Machine standby)
+            throws Exception {
+        // This makes the first drill due.
+        primary.run("regentctl edit-config -s postgresql.backup.drill_days=7 --force");
+        primary.await("! regentctl health", "repository is not trusted");
+        assertThat(standby.start("regentctl restore --to latest", "n\n").exitsWith(1))
+                .contains("not trusted");
+        assertThat(standby.run("curl -sk -u regent:%s --json '{\"action\": \"verify\"}' https://%s:8008/regent/backup"
+                        .formatted(secret(standby, "restapi"), standby.address)))
+                .contains("not confirmed");
+        primary.run("regentctl reinit " + standby.name + " --force --wait");
+        standby.awaitTrue("count(*) = 1 FROM pg_stat_wal_receiver");
+        assertThat(standby.run("cat /run/agent.log"))
+                .contains("because the backup repository is not trusted")
+                .doesNotContain("from the latest backup", "restore drill");
+        assertThat(primary.run("cat /run/agent.log")).doesNotContain("restore drill");
+
+        primary.run("regentctl backup disable --force");
+        assertThat(primary.run("BACKUP_PASSPHRASE=stolen regentctl backup enable --force --encrypt --repo " + EXPOSED))
+                .contains("is not trusted");
+        assertThat(primary.start(page.block("--encrypt"), "new\nnew\n").succeeds())
+                .contains("The new repository is trusted");
+        assertThat(standby.start("regentctl restore --to latest --from " + EXPOSED, "y\n")
+                        .succeeds())
+                .contains("not trusted", "has no later commit");
+
+        primary.run("regentctl edit-config -s postgresql.backup.trusted=false --force");
+        primary.start(page.block("backup trust"), "y\n").succeeds();
+        assertThat(primary.run("regentctl show-config")).contains("trusted: true");
     }
 }

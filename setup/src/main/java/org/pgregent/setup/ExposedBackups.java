@@ -1,0 +1,41 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.util.Map;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.DynamicPatch;
+import org.pgregent.pg.config.BackupSettings;
+
+/** A rotation cannot replace the keys of the backup repository, so it withdraws the trust in that. */
+final class ExposedBackups {
+
+    private ExposedBackups() {}
+
+    /**
+     * Changes the configuration with which the stopped agent will fill the new DCS, where a thief cannot undo it. It
+     * also does so without a repository, because a thief could have disabled the backups.
+     */
+    static void distrust(LocalServer server) throws IOException, InterruptedException {
+        Map<String, Object> dynamic = server.dynamicConfiguration();
+        if (dynamic.isEmpty()) {
+            throw new SetupException(
+                    "cannot read patroni.dynamic.json in the data directory: copy it from another node");
+        }
+        Map<String, Object> patch =
+                Map.of("postgresql", Map.of(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, false)));
+        server.saveDynamicConfiguration(
+                DynamicPatch.applied(new DynamicConfig(dynamic), patch).document());
+    }
+
+    static String advice(Map<String, Object> dynamic) {
+        if (BackupSettings.of(new DynamicConfig(dynamic).section("postgresql")).isEmpty()) {
+            return "If you have backups or a WAL archive of your own, their keys are still to be changed.";
+        }
+        return """
+                THE KEYS OF THE BACKUP REPOSITORY ARE STILL TO BE CHANGED. Whoever has them can read all new commits,
+                because archiving goes on. Until you do one of the following, nothing is restored automatically:
+                  If a machine was stolen, revoke its access to the repository, and run 'regentctl backup enable'
+                  with a new path, new keys and a new passphrase.
+                  Otherwise, run 'regentctl backup trust'.""";
+    }
+}
