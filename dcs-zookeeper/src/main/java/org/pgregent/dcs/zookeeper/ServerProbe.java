@@ -16,6 +16,7 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import javax.net.ssl.SSLException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.zookeeper.ConnectionDiagnostics.Finding;
 
 /** Probes each ZooKeeper server once to find out why it cannot be used, and suggests a remedy. */
@@ -73,6 +74,10 @@ final class ServerProbe implements Supplier<Finding> {
     private Finding ofTls(HostPort server, SSLException e) {
         String message = String.valueOf(e.getMessage());
         String lowerCase = message.toLowerCase(Locale.ROOT);
+        if (CertificateDates.isExpiry(e)) {
+            // An agent that keeps running can report the cause, and continues by itself after the renewal.
+            return temporary("the certificate of " + server + " has expired: renew it");
+        }
         if (lowerCase.contains("no subject alternative") || lowerCase.contains("no name matching")) {
             return permanent("the certificate of " + server + " does not match the host name (" + message
                     + "): use a name from the" + " certificate in " + servers() + ", or issue another certificate");

@@ -54,12 +54,13 @@ class ExpiredCertificatesIT {
         // An agent that starts now cannot reach the DCS.
         cluster.node(3).run("systemctl restart pgregent");
         assertHealthNamesTheCertificates(cluster.node(3));
+        cluster.node(3).await("cat /run/agent.log", "has expired: renew it");
 
         n2.run("regent renew");
         assertHealthNamesTheCertificates(n2);
-        n1.run(CONFINED_RENEWAL);
         cluster.node(3).run("regent renew");
-        n1.awaitStandbys();
+        n1.run(CONFINED_RENEWAL);
+        cluster.primary();
         n2.await("regentctl health", "^OK");
         n2.awaitTrue("to_regclass('kept') IS NOT NULL");
     }
