@@ -8,6 +8,7 @@ import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.pgregent.pg.sql.LocalSql;
+import org.pgregent.pg.sql.PoolerPassword;
 
 /**
  * Replaces the passwords that a node's files give away, and ends what the former ones have opened on the local server.
@@ -17,7 +18,7 @@ import org.pgregent.pg.sql.LocalSql;
 record PasswordChange(LocalServer server, ClusterSettings next, List<String> members) {
 
     /** The password of this role is derived from the superuser's. */
-    private static final String POOLER = "pgregent_pooler";
+    private static final String POOLER = PoolerPassword.ROLE;
 
     private static final int ATTEMPTS = 3;
     private static final Duration LOGIN_GRACE = Duration.ofSeconds(2);
