@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.apache.curator.framework.AuthInfo;
@@ -16,12 +17,13 @@ import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
+import org.pgregent.dcs.spi.HostPort;
 
 /**
  * The Curator client of a {@link Session}. Curator normally opens a new session when one expires, and abandons a
  * session based on its own clock. To prevent both, this class gives Curator the same ZooKeeper handle every time.
  */
-final class CuratorConnection {
+final class CuratorConnection implements OrderedHosts.Client {
 
     private static final int PREPARE_MIN_MS = 2000;
 
@@ -34,6 +36,7 @@ final class CuratorConnection {
     private final int ttlMs;
     private final Optional<SavedSession> resumed;
     private final Watcher events;
+    private final OrderedHosts hosts;
     private final CuratorFramework curator;
     private volatile ResumableZooKeeper handle;
     private volatile long openedNanos;
@@ -43,6 +46,7 @@ final class CuratorConnection {
     CuratorConnection(
             ZooKeeperSettings settings,
             Optional<ZooKeeperTls> tls,
+            ServerFinder finder,
             Duration ttl,
             Optional<SavedSession> resumed,
             Watcher events) {
@@ -51,6 +55,7 @@ final class CuratorConnection {
         this.ttlMs = Math.toIntExact(ttl.toMillis());
         this.resumed = resumed;
         this.events = events;
+        this.hosts = new OrderedHosts(settings.hosts(), ttl, finder, this);
         this.curator = client();
     }
 
@@ -62,7 +67,7 @@ final class CuratorConnection {
                 .map(entry -> new AuthInfo(entry.getKey(), entry.getValue()))
                 .toList();
         CuratorFrameworkFactory.Builder builder = CuratorFrameworkFactory.builder()
-                .connectString(hosts().toString())
+                .connectString(hosts.toString())
                 .ensembleTracker(false)
                 .sessionTimeoutMs(ttlMs)
                 .connectionTimeoutMs(ttlMs)
@@ -78,11 +83,22 @@ final class CuratorConnection {
         return builder.build();
     }
 
-    private OrderedHosts hosts() {
-        return new OrderedHosts(
-                settings.hosts(),
-                Duration.ofMillis(ttlMs),
-                server -> tls.ifPresent(files -> files.beforeConnect(server, Math.max(PREPARE_MIN_MS, ttlMs / 6))));
+    @Override
+    public void beforeConnect(HostPort server) {
+        ReconnectDelay.skip();
+        if (!isClosed()) {
+            tls.ifPresent(files -> files.beforeConnect(server, Math.max(PREPARE_MIN_MS, ttlMs / 6)));
+        }
+    }
+
+    @Override
+    public boolean isClosed() {
+        ResumableZooKeeper current = handle;
+        return current != null && !current.getState().isAlive();
+    }
+
+    OptionalLong acceptedAttemptNanos() {
+        return hosts.acceptedAttemptNanos();
     }
 
     private synchronized ResumableZooKeeper handle(Watcher curatorsWatcher, ZKClientConfig config) throws IOException {
@@ -92,7 +108,6 @@ final class CuratorConnection {
                 curatorsWatcher.process(event);
                 events.process(event);
             };
-            OrderedHosts hosts = hosts();
             openedNanos = System.nanoTime();
             handle = resumed.isPresent()
                     ? new ResumableZooKeeper(hosts, resumed.get(), watcher, config)

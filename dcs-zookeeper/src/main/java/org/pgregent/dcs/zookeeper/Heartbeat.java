@@ -74,12 +74,19 @@ final class Heartbeat {
     }
 
     /**
-     * Waits until the ZooKeeper leader must know of a recent heartbeat; followers forward them within {@code forwardDelay}. The wait is over once heartbeats have been answered without a gap for that long. A slow server always causes gaps, so the wait is also over {@code forwardDelay} after a new heartbeat was answered. Returns false at the deadline or when disconnected. See {@link SessionLivenessProof}.
+     * Waits until the ZooKeeper leader must know of a recent heartbeat; followers forward them within
+     * {@code forwardDelay}. The wait is over once heartbeats have been answered without a gap for that long. A slow
+     * server always causes gaps, so the wait is also over {@code forwardDelay} after a new heartbeat was answered.
+     * There is no wait on a new connection. Returns false at the deadline or when disconnected. See
+     * {@link SessionLivenessProof}.
      */
     boolean awaitProvable(DcsDeadline deadline) throws DcsException {
         long startNanos = System.nanoTime();
         OptionalLong forwardedAt = OptionalLong.empty();
         while (!deadline.isOver() && session.isConnected()) {
+            if (livenessProof.isProvedByConnecting(session.acceptedAttemptNanos(), startNanos)) {
+                return true;
+            }
             if (forwardedAt.isEmpty() && livenessProof.answeredSince(startNanos)) {
                 forwardedAt = OptionalLong.of(System.nanoTime() + forwardDelay.toNanos());
             }

@@ -1,16 +1,12 @@
 package org.pgregent.dcs.zookeeper;
 
-import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.Proxy;
-import java.net.Socket;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
+import java.util.OptionalLong;
 import org.apache.zookeeper.client.HostProvider;
 import org.pgregent.dcs.spi.HostPort;
 
@@ -20,21 +16,31 @@ final class OrderedHosts implements HostProvider {
     private static final Duration CONNECT_MIN = Duration.ofSeconds(2);
     private static final int ATTEMPTS_PER_TTL = 6;
     private static final int FAST_ROUNDS = 3;
-    private static final int PROBE_MILLIS = 300;
+
+    /** The ZooKeeper client that uses the servers. All methods are called on its thread. */
+    interface Client {
+        void beforeConnect(HostPort server);
+
+        boolean isClosed();
+    }
 
     private final List<HostPort> hosts;
     private final Duration ttl;
-    private final Consumer<HostPort> beforeConnect;
-    private final Map<HostPort, InetSocketAddress> lastAddresses = new ConcurrentHashMap<>();
+    private final ServerFinder finder;
+    private final Client client;
+    private volatile OptionalLong acceptedAttemptNanos = OptionalLong.empty();
+
+    // Only the ZooKeeper client's thread uses the remaining fields.
+    private OptionalLong attemptNanos = OptionalLong.empty();
     private int next;
     private int triedSinceConnected;
     private int fastAttempts;
 
-    /** {@code beforeConnect} runs before each connection attempt, on the ZooKeeper client's thread. */
-    OrderedHosts(List<HostPort> hosts, Duration ttl, Consumer<HostPort> beforeConnect) {
+    OrderedHosts(List<HostPort> hosts, Duration ttl, ServerFinder finder, Client client) {
         this.hosts = List.copyOf(hosts);
         this.ttl = ttl;
-        this.beforeConnect = beforeConnect;
+        this.finder = finder;
+        this.client = client;
     }
 
     /**
@@ -47,52 +53,42 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * Returns the next server, resolving its name each time because addresses can change. Whenever all servers have
-     * been tried without success, it sleeps first, to avoid flooding an ensemble that is down.
-     *
-     * <p>Right after a connection is lost, the lease is running out. The first rounds therefore do not sleep, and skip
-     * servers that do not accept a connection at once, because an attempt on a lost machine would take seconds.
+     * Returns the next server. After the first attempt, it waits for one that has a quorum, for as long as an attempt
+     * may take. After each round of failed attempts it sleeps first, to avoid flooding the servers. The first rounds
+     * after a lost connection are exempt, because the lease is running out.
      */
     @Override
     public InetSocketAddress next(long spinDelayMs) {
-        while (true) {
-            HostPort host;
-            boolean allTried;
-            boolean fast;
-            synchronized (this) {
-                host = hosts.get(next);
-                next = (next + 1) % hosts.size();
-                allTried = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
-                triedSinceConnected++;
-                fast = triedSinceConnected <= fastAttempts;
+        boolean roundFailed = triedSinceConnected > 0 && triedSinceConnected % hosts.size() == 0;
+        triedSinceConnected++;
+        List<HostPort> candidates = new ArrayList<>(hosts);
+        Collections.rotate(candidates, -next);
+        HostPort host = candidates.get(0);
+        try {
+            if (roundFailed && triedSinceConnected > fastAttempts) {
+                Thread.sleep(spinDelayMs);
             }
-            if (allTried && !fast && spinDelayMs > 0) {
-                try {
-                    TimeUnit.MILLISECONDS.sleep(spinDelayMs);
-                } catch (InterruptedException e) {
-                    Thread.currentThread().interrupt();
-                }
+            if (attemptNanos.isPresent() && hosts.size() > 1) {
+                host = finder.find(candidates, ttl.dividedBy(size()), client::isClosed);
             }
-            InetSocketAddress address =
-                    lastAddresses.merge(host, host.resolve(), (last, now) -> now.isUnresolved() ? last : now);
-            if (!fast || acceptsAtOnce(address)) {
-                beforeConnect.accept(host);
-                return address;
-            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
+        next = (next + candidates.indexOf(host) + 1) % hosts.size();
+        InetSocketAddress address = finder.resolve(host);
+        client.beforeConnect(host);
+        attemptNanos = OptionalLong.of(System.nanoTime());
+        return address;
     }
 
-    private static boolean acceptsAtOnce(InetSocketAddress address) {
-        try (Socket socket = new Socket(Proxy.NO_PROXY)) {
-            socket.connect(address, PROBE_MILLIS);
-            return true;
-        } catch (IOException notNow) {
-            return false;
-        }
+    /** Returns when the latest attempt began in which a server accepted the session. Any thread may call this. */
+    OptionalLong acceptedAttemptNanos() {
+        return acceptedAttemptNanos;
     }
 
     @Override
-    public synchronized void onConnected() {
+    public void onConnected() {
+        acceptedAttemptNanos = attemptNanos;
         triedSinceConnected = 0;
         fastAttempts = hosts.size() == 1 ? 0 : FAST_ROUNDS * hosts.size();
     }

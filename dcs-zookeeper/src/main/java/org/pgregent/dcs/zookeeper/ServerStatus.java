@@ -1,6 +1,7 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
 import java.net.SocketTimeoutException;
@@ -28,6 +29,9 @@ public enum ServerStatus {
     /** The host name cannot be resolved. The server may be serving, because its established connections need no DNS. */
     UNKNOWN;
 
+    /** Only a server that accepts clients reports its mode, such as leader or follower. */
+    private static final String MODE = "Mode: ";
+
     public static ServerStatus of(HostPort server, Optional<ZooKeeperTls> tls, Duration timeout) {
         return of(server, tls, timeout, certificate -> {});
     }
@@ -35,12 +39,12 @@ public enum ServerStatus {
     /** Also reports the certificate that the server has presented. */
     static ServerStatus of(
             HostPort server, Optional<ZooKeeperTls> tls, Duration timeout, Consumer<X509Certificate> presented) {
-        try (Socket socket = connected(server, tls, Math.toIntExact(timeout.toMillis()))) {
+        try (Socket socket = connected(server, server.resolve(), tls, Math.toIntExact(timeout.toMillis()))) {
             if (socket instanceof SSLSocket secure) {
                 presented.accept((X509Certificate) secure.getSession().getPeerCertificates()[0]);
             }
             String answer = query(socket, Math.toIntExact(timeout.toMillis()));
-            if (answer.contains("Mode: ")) {
+            if (answer.contains(MODE)) {
                 return SERVING;
             }
             return answer.isEmpty() ? SILENT : WAITING;
@@ -57,9 +61,17 @@ public enum ServerStatus {
         }
     }
 
+    /** Returns whether the server at this address is part of a quorum. Its certificate must match its name. */
+    static boolean isServing(HostPort server, InetSocketAddress address, Optional<ZooKeeperTls> tls, int timeoutMs)
+            throws IOException {
+        try (Socket socket = connected(server, address, tls, timeoutMs)) {
+            return query(socket, timeoutMs).contains(MODE);
+        }
+    }
+
     /** Sends {@code srvr} and returns the response, which is empty if the server closes the connection without one. */
     static String query(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
-        try (Socket socket = connected(server, tls, timeoutMs)) {
+        try (Socket socket = connected(server, server.resolve(), tls, timeoutMs)) {
             return query(socket, timeoutMs);
         }
     }
@@ -71,13 +83,14 @@ public enum ServerStatus {
         return new String(socket.getInputStream().readNBytes(4096), StandardCharsets.UTF_8);
     }
 
-    private static Socket connected(HostPort server, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
+    private static Socket connected(
+            HostPort server, InetSocketAddress address, Optional<ZooKeeperTls> tls, int timeoutMs) throws IOException {
         if (tls.isPresent()) {
-            return tls.get().connect(server, timeoutMs);
+            return tls.get().connect(server, address, timeoutMs);
         }
         Socket socket = new Socket(Proxy.NO_PROXY);
         try {
-            socket.connect(server.resolve(), timeoutMs);
+            socket.connect(address, timeoutMs);
             return socket;
         } catch (IOException | RuntimeException e) {
             socket.close();

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
@@ -56,6 +57,7 @@ final class Session {
     Session(
             ZooKeeperSettings settings,
             Optional<ZooKeeperTls> tls,
+            ServerFinder finder,
             Duration ttl,
             Optional<SavedSession> resumed,
             Consumer<Session> connectionListener) {
@@ -65,7 +67,7 @@ final class Session {
         this.ttl = ttl;
         this.connectionListener = connectionListener;
         this.heartbeat = new Heartbeat(this, settings);
-        this.connection = new CuratorConnection(settings, tls, ttl, resumed, this::onEvent);
+        this.connection = new CuratorConnection(settings, tls, finder, ttl, resumed, this::onEvent);
         this.rootAcls = new RootAclInitializer(connection, settings.acls());
         connection.start();
         heartbeat.start();
@@ -165,6 +167,11 @@ final class Session {
 
     long connectedSinceNanos() {
         return connectedSinceNanos;
+    }
+
+    /** Returns when the latest successful attempt to connect began. */
+    OptionalLong acceptedAttemptNanos() {
+        return connection.acceptedAttemptNanos();
     }
 
     Duration negotiatedTtl() {

@@ -1,6 +1,7 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.time.Duration;
+import java.util.OptionalLong;
 
 /**
  * Tracks heartbeats to prove that the ZooKeeper leader has recently reset this session's expiry timer.
@@ -61,6 +62,15 @@ final class SessionLivenessProof {
         } else if (sentNanos - latestSentNanos > 0) {
             latestSentNanos = sentNanos;
         }
+    }
+
+    /**
+     * Returns whether a connection is so new that a renewal needs no heartbeats. A server accepts a session only after
+     * the ZooKeeper leader has reset its timer, so that happened after the attempt to connect began.
+     */
+    boolean isProvedByConnecting(OptionalLong acceptedAttemptNanos, long nowNanos) {
+        return acceptedAttemptNanos.isPresent()
+                && nowNanos - acceptedAttemptNanos.getAsLong() <= slack(tick).toNanos();
     }
 
     /** Returns whether a heartbeat sent at or after the given time has been answered on the current connection. */

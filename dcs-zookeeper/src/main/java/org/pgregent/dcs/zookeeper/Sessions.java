@@ -2,11 +2,14 @@ package org.pgregent.dcs.zookeeper;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
 import org.pgregent.dcs.spi.DcsUnavailableException;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -23,6 +26,7 @@ final class Sessions {
     private final Duration defaultTtl;
     private final Watches watches;
     final Optional<ZooKeeperTls> tls;
+    private final ServerFinder finder;
     private Session current;
     private boolean leased;
     /** The ID of the session resumed from the previous agent process, until it is granted as a lease. */
@@ -30,12 +34,18 @@ final class Sessions {
 
     private boolean closed;
 
-    Sessions(ZooKeeperSettings settings, Path stateDir, Duration defaultTtl, Watches watches) {
+    Sessions(
+            ZooKeeperSettings settings,
+            Path stateDir,
+            Duration defaultTtl,
+            Watches watches,
+            Map<HostPort, BooleanSupplier> embedded) {
         this.settings = settings;
         this.stateDir = stateDir;
         this.defaultTtl = defaultTtl;
         this.watches = watches;
         this.tls = settings.tls().map(given -> new ZooKeeperTls(given, stateDir, "zookeeper-tls"));
+        this.finder = new ServerFinder(tls, embedded);
     }
 
     /**
@@ -81,7 +91,7 @@ final class Sessions {
     /** Opens an additional session, which becomes the current one only through {@link #use}. */
     synchronized Session openWithTtl(Duration ttl) throws DcsUnavailableException {
         requireOpen();
-        return new Session(settings, tls, ttl, Optional.empty(), watches::connectionChanged);
+        return new Session(settings, tls, finder, ttl, Optional.empty(), watches::connectionChanged);
     }
 
     /** Makes {@code next} the current session. The previous one is disconnected and expires with its keys. */
@@ -126,7 +136,7 @@ final class Sessions {
         if (current != null) {
             current.detach();
         }
-        current = new Session(settings, tls, ttl, resumed, watches::connectionChanged);
+        current = new Session(settings, tls, finder, ttl, resumed, watches::connectionChanged);
         if (resumed.isPresent()) {
             // Start the renewal timer, so that a resumed session and its keys expire unless the agent renews it.
             current.heartbeat().recordRenewal();

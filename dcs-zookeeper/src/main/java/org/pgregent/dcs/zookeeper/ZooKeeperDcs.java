@@ -5,12 +5,15 @@ import java.nio.file.Path;
 import java.security.cert.X509Certificate;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException.Code;
 import org.pgregent.dcs.spi.Dcs;
@@ -62,7 +65,9 @@ public final class ZooKeeperDcs implements Dcs {
         this.embedded = embedded;
         this.settings = settings;
         this.stateDir = stateDir;
-        this.sessions = new Sessions(settings, stateDir, ttl, watches);
+        Map<HostPort, BooleanSupplier> ownServer = new HashMap<>();
+        embedded.ifPresent(server -> ownServer.put(server.clientAddress(), server::isServing));
+        this.sessions = new Sessions(settings, stateDir, ttl, watches, ownServer);
     }
 
     @Override

@@ -3,6 +3,7 @@ package org.pgregent.dcs.zookeeper;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -166,10 +167,14 @@ public final class ZooKeeperTls {
 
     /** Opens a JDK TLS socket with the same certificates and verification as ZooKeeper's client. */
     public SSLSocket connect(HostPort server, int timeoutMs) throws IOException {
+        return connect(server, server.resolve(), timeoutMs);
+    }
+
+    SSLSocket connect(HostPort server, InetSocketAddress address, int timeoutMs) throws IOException {
         Socket plain = new WriteErrorIgnoringSocket();
         try {
             plain.setSoTimeout(timeoutMs);
-            plain.connect(server.resolve(), timeoutMs);
+            plain.connect(address, timeoutMs);
             SSLSocket socket = (SSLSocket)
                     tls.context().getSocketFactory().createSocket(plain, server.host(), server.port(), true);
             if (settings.files().verify()) {

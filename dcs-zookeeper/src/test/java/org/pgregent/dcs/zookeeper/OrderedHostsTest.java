@@ -2,15 +2,37 @@ package org.pgregent.dcs.zookeeper;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.IOException;
-import java.net.ServerSocket;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.HostPort;
 
 class OrderedHostsTest {
+
+    private static final class OpenClient implements OrderedHosts.Client {
+        @Override
+        public void beforeConnect(HostPort server) {}
+
+        @Override
+        public boolean isClosed() {
+            return false;
+        }
+    }
+
+    private static OrderedHosts threeServing() {
+        List<HostPort> servers = IntStream.of(1, 2, 3)
+                .mapToObj(port -> new HostPort("127.0.0.1", port))
+                .toList();
+        Map<HostPort, BooleanSupplier> serving = new HashMap<>();
+        servers.forEach(server -> serving.put(server, () -> true));
+        return new OrderedHosts(
+                servers, Duration.ofHours(1), new ServerFinder(Optional.empty(), serving), new OpenClient());
+    }
 
     /** Returns the timeout of one connection attempt, calculated as the ZooKeeper client does. */
     private static Duration attemptTimeout(int servers, Duration ttl) {
@@ -19,7 +41,8 @@ class OrderedHostsTest {
                         .mapToObj(i -> new HostPort("127.0.0.1", 2181 + i))
                         .toList(),
                 ttl,
-                server -> {});
+                new ServerFinder(Optional.empty(), Map.of()),
+                new OpenClient());
         return ttl.dividedBy(hosts.size());
     }
 
@@ -32,23 +55,22 @@ class OrderedHostsTest {
     }
 
     @Test
-    void serversThatAcceptNoConnectionAreSkippedOnlyRightAfterALostConnection() throws IOException {
-        int closed;
-        try (ServerSocket unused = new ServerSocket(0)) {
-            closed = unused.getLocalPort();
-        }
-        try (ServerSocket running = new ServerSocket(0)) {
-            int open = running.getLocalPort();
-            OrderedHosts hosts = new OrderedHosts(
-                    List.of(new HostPort("127.0.0.1", closed), new HostPort("127.0.0.1", open)),
-                    Duration.ofSeconds(30),
-                    server -> {});
-            assertThat(List.of(hosts.next(0).getPort(), hosts.next(0).getPort()))
-                    .containsExactly(closed, open);
-            hosts.onConnected();
-            assertThat(IntStream.range(0, 4).map(attempt -> hosts.next(0).getPort()))
-                    .containsExactly(open, open, open, closed);
-        }
+    void serversThatHaveAQuorumAreTriedInTurn() {
+        OrderedHosts hosts = threeServing();
+        assertThat(IntStream.range(0, 4).map(attempt -> hosts.next(0).getPort()))
+                .containsExactly(1, 2, 3, 1);
+    }
+
+    @Test
+    void onlyAnAcceptedAttemptCountsAndFromItsBeginning() {
+        OrderedHosts hosts = threeServing();
+        long before = System.nanoTime();
+        hosts.next(0);
+        long sent = System.nanoTime();
+        assertThat(hosts.acceptedAttemptNanos()).isEmpty();
+        hosts.onConnected();
+        hosts.next(0);
+        assertThat(hosts.acceptedAttemptNanos().orElseThrow()).isBetween(before, sent);
     }
 
     @Test

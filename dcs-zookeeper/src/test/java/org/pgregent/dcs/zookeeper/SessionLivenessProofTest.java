@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.OptionalLong;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
 
@@ -30,6 +31,15 @@ class SessionLivenessProofTest {
         proof.answered(ms(1500), ms(1501));
         assertThat(proof.untilProofNanos(ms(1509))).isEqualTo(ms(1));
         assertThat(proof.untilProofNanos(ms(1510))).isZero();
+    }
+
+    @Test
+    void connectingProvesLivenessOnlyWithinTheSlack() {
+        assertThat(proof.isProvedByConnecting(OptionalLong.empty(), ms(0))).isFalse();
+        assertThat(proof.isProvedByConnecting(OptionalLong.of(ms(100)), ms(2600)))
+                .isTrue();
+        assertThat(proof.isProvedByConnecting(OptionalLong.of(ms(100)), ms(2601)))
+                .isFalse();
     }
 
     @Test

@@ -58,6 +58,7 @@ final class DataAwarePeer extends QuorumPeer {
     /** Empty if the servers have no secret, which is allowed only on the loopback interface. */
     private final Optional<PeerPortGate> gate;
 
+    private volatile Optional<ServerCnxnFactory> clientPort = Optional.empty();
     private volatile Set<InetAddress> addresses = Set.of();
 
     /**
@@ -98,8 +99,12 @@ final class DataAwarePeer extends QuorumPeer {
 
     /** ZooKeeper passes null for the kind of port that it does not use. */
     private ServerCnxnFactory gated(ServerCnxnFactory factory) {
+        if (factory == null) {
+            return null;
+        }
+        clientPort = Optional.of(factory);
         try {
-            if (factory != null && gate.isPresent()) {
+            if (gate.isPresent()) {
                 ClientPortGate.install(factory, settings, new Handshakes(HANDSHAKE_MAX, () -> addresses));
             }
             return factory;
@@ -254,10 +259,12 @@ final class DataAwarePeer extends QuorumPeer {
         return Optional.of(server.getLastProcessedZxid()).filter(committed -> committed < proposed);
     }
 
-    /** Returns whether this server is part of a quorum. */
+    /** Returns whether this server is part of a quorum and accepts clients. */
     boolean isServing() {
-        ZooKeeperServer server = getActiveServer();
-        return server != null && server.isRunning();
+        return clientPort
+                .map(ServerCnxnFactory::getZooKeeperServer)
+                .map(ZooKeeperServer::isRunning)
+                .orElse(false);
     }
 
     /** Enables voting although this server is empty and other servers may have data. */

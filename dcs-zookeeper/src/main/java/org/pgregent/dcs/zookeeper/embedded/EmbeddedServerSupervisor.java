@@ -380,6 +380,12 @@ public final class EmbeddedServerSupervisor {
         return serving > settings.servers().size() / 2;
     }
 
+    /** Returns whether the server is part of a quorum and accepts clients. Thread-safe; does not block. */
+    public boolean isServing() {
+        EmbeddedPeer current = peer;
+        return current != null && current.isServing();
+    }
+
     public HostPort clientAddress() {
         return settings.own().client();
     }

@@ -1,0 +1,32 @@
+package org.pgregent.dcs.zookeeper;
+
+import java.lang.reflect.Field;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * ZooKeeper's client sleeps for up to a second between choosing a server and connecting to it, to spread the load of
+ * thousands of clients. A primary's lease runs out meanwhile, and {@link OrderedHosts} limits the attempts anyway.
+ * There is no setting for this delay, but the client omits it before its first connection.
+ */
+final class ReconnectDelay {
+
+    private static final Logger LOG = LoggerFactory.getLogger(ReconnectDelay.class);
+
+    private ReconnectDelay() {}
+
+    /** Omits the delay before the next attempt. Only the ZooKeeper client's own thread may call this. */
+    static void skip() {
+        Thread sendThread = Thread.currentThread();
+        try {
+            Field firstConnect = sendThread.getClass().getDeclaredField("isFirstConnect");
+            firstConnect.setAccessible(true);
+            firstConnect.setBoolean(sendThread, true);
+        } catch (ReflectiveOperationException e) {
+            LOG.warn(
+                    "Reconnecting takes up to 1 s longer with this version of the ZooKeeper library ({});"
+                            + " use the version that pgregent depends on",
+                    e.toString());
+        }
+    }
+}
