@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -27,10 +28,11 @@ import org.pgregent.PgRegent;
 import org.pgregent.PgRegentException;
 import org.pgregent.Role;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.dcs.testkit.TestCertificates;
 
 /**
  * Runs the example in a separate process, then restarts the same node inside the test's JVM. Uses a real PostgreSQL and
- * a single embedded ZooKeeper server.
+ * a single embedded ZooKeeper server with TLS.
  */
 @Tag("ci")
 @Tag("embedding")
@@ -40,13 +42,24 @@ class EmbeddingIT {
 
     private static final int TIMEOUT_SECONDS = 180;
 
+    /** The JDK and the JDBC driver share these daemon threads among all their users. */
+    private static final String SHARED_THREADS =
+            "process reaper.*|CompletableFutureDelayScheduler|ForkJoinPool.commonPool.*|PostgreSQL-JDBC-.*";
+
     private static final String CONFIGURATION = """
             scope: embedded
             name: n1
             watchdog: {mode: off}
             restapi: {listen: '127.0.0.1:%1$d'}
             zookeeper:
-              embedded: {id: 1, data_dir: '%6$s/quorum', servers: {1: '127.0.0.1:%3$d:%4$d:%5$d'}}
+              embedded:
+                id: 1
+                data_dir: '%6$s/quorum'
+                servers: {1: '127.0.0.1:%3$d:%4$d:%5$d'}
+                secret: a secret for tests only
+                cacert: '%7$s'
+                cert: '%8$s'
+                key: '%9$s'
             bootstrap:
               dcs: {ttl: 60, loop_wait: 1, retry_timeout: 3}
               pg_hba: [host all all 127.0.0.1/32 scram-sha-256]
@@ -68,10 +81,20 @@ class EmbeddingIT {
 
     private Path configure() throws Exception {
         ports = FreePorts.take(5);
+        TestCertificates certificates = TestCertificates.in(directory.resolve("tls"));
+        TestCertificates.Issued issued = certificates.issue("n1", "IP:127.0.0.1");
         return Files.writeString(
                 directory.resolve("node.yml"),
                 CONFIGURATION.formatted(
-                        ports.get(0), ports.get(1), ports.get(2), ports.get(3), ports.get(4), directory));
+                        ports.get(0),
+                        ports.get(1),
+                        ports.get(2),
+                        ports.get(3),
+                        ports.get(4),
+                        directory,
+                        certificates.ca(),
+                        issued.certificate(),
+                        issued.key()));
     }
 
     private void execute(String sql) throws Exception {
@@ -92,8 +115,28 @@ class EmbeddingIT {
         exampleBecomesPrimaryAndExitsOnASignal(configuration);
         assertThat(log()).contains("INFO org.pgregent").doesNotContain("INFO org.apache.");
         assertThat(postgresRuns()).isFalse();
+        Set<Thread> before = Thread.getAllStackTraces().keySet();
         restartsTheNodeInThisJvm(configuration);
         assertThat(postgresRuns()).isFalse();
+        noThreadRemains(before);
+    }
+
+    private static void noThreadRemains(Set<Thread> before) throws InterruptedException {
+        long end = System.nanoTime() + TimeUnit.SECONDS.toNanos(30);
+        while (!threadsSince(before).isEmpty() && System.nanoTime() - end < 0) {
+            // Java 17 cannot close an HttpClient; its thread exits once the client has been collected.
+            System.gc();
+            TimeUnit.MILLISECONDS.sleep(500);
+        }
+        assertThat(threadsSince(before)).as("the threads that remain after close()").isEmpty();
+    }
+
+    private static List<String> threadsSince(Set<Thread> before) {
+        return Thread.getAllStackTraces().keySet().stream()
+                .filter(thread -> !before.contains(thread))
+                .filter(thread -> !(thread.isDaemon() && thread.getName().matches(SHARED_THREADS)))
+                .map(Thread::getName)
+                .toList();
     }
 
     private void exampleBecomesPrimaryAndExitsOnASignal(Path configuration) throws Exception {
