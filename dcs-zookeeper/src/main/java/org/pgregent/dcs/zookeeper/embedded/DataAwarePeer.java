@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
 import java.time.Instant;
@@ -12,6 +13,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import javax.security.sasl.SaslException;
 import org.apache.zookeeper.common.X509Exception;
@@ -21,9 +23,11 @@ import org.apache.zookeeper.server.ZooKeeperServer;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 import org.apache.zookeeper.server.quorum.Leader;
 import org.apache.zookeeper.server.quorum.LeaderZooKeeperServer;
+import org.apache.zookeeper.server.quorum.MultipleAddresses;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager;
 import org.apache.zookeeper.server.quorum.QuorumCnxManager.Message;
 import org.apache.zookeeper.server.quorum.QuorumPeer;
+import org.apache.zookeeper.server.quorum.UnifiedServerSocket;
 import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthLearner;
 import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.QuorumAuthLearner;
@@ -54,11 +58,14 @@ final class DataAwarePeer extends QuorumPeer {
 
     private final EmbeddedSettings settings;
     private final boolean mayBootstrap;
+    private final Consumer<String> onFailure;
 
     /** Empty if the servers have no secret, which is allowed only on the loopback interface. */
     private final Optional<PeerPortGate> gate;
 
     private volatile Optional<ServerCnxnFactory> clientPort = Optional.empty();
+    private volatile Optional<ReplicationPort> replicationPort = Optional.empty();
+    private volatile boolean creatingLeader;
     private volatile Set<InetAddress> addresses = Set.of();
 
     /**
@@ -74,12 +81,77 @@ final class DataAwarePeer extends QuorumPeer {
      * be false if there is any sign of an existing ensemble, because votes can be stale: a reconnecting server resends
      * its last vote, which may date from its first start, when it had no data.
      */
-    DataAwarePeer(EmbeddedSettings settings, boolean mayBootstrap) throws SaslException {
+    DataAwarePeer(EmbeddedSettings settings, boolean mayBootstrap, Consumer<String> onFailure) throws SaslException {
+        this.onFailure = onFailure;
         this.settings = settings;
         this.mayBootstrap = mayBootstrap;
         this.gate = settings.secret().isPresent()
                 ? Optional.of(new PeerPortGate(HANDSHAKE_MAX, () -> addresses))
                 : Optional.empty();
+    }
+
+    /** A server that could not lead must not take part in elections, so it does not start without its port. */
+    @Override
+    public synchronized void start() {
+        try {
+            // Otherwise this server has no address, and ZooKeeper refuses to start it.
+            if (getView().containsKey(getMyId())) {
+                holdReplicationPort();
+            }
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+        super.start();
+    }
+
+    /** Returns the bound port. It is bound again only if this server's address has changed. */
+    private ReplicationPort holdReplicationPort() throws IOException {
+        InetSocketAddress configured = super.getQuorumAddress().getOne();
+        InetSocketAddress address = new InetSocketAddress(configured.getHostString(), configured.getPort());
+        Optional<ReplicationPort> held = replicationPort;
+        if (held.isPresent() && held.get().listensOn(address)) {
+            return held.get();
+        }
+        held.ifPresent(ReplicationPort::close);
+        ReplicationPort port = new ReplicationPort(
+                isSslQuorum() ? new UnifiedServerSocket(ZooKeeperInternals.tls(this), false) : new ServerSocket(),
+                new Handshakes(HANDSHAKE_MAX, () -> addresses),
+                gate.isPresent() ? gate.get()::authenticateFollower : anyone -> {},
+                ReplicationPort.EARLY_MAX);
+        replicationPort = Optional.of(port);
+        try {
+            port.bind(address);
+        } catch (IOException e) {
+            onFailure.accept(String.valueOf(e.getMessage()));
+            throw e;
+        }
+        if (!isRunning()) {
+            // A concurrent shutdown may have missed this port.
+            port.close();
+        }
+        return port;
+    }
+
+    /** The constructor of {@link Leader} insists on binding this address, so it gets one that is free. */
+    @Override
+    public MultipleAddresses getQuorumAddress() {
+        if (creatingLeader && equals(Thread.currentThread())) {
+            return new MultipleAddresses(
+                    new InetSocketAddress(replicationPort.orElseThrow().host().getHostAddress(), 0));
+        }
+        return super.getQuorumAddress();
+    }
+
+    @Override
+    public void shutdown() {
+        try {
+            // ZooKeeper cannot shut down a server that has no database yet.
+            if (getZkDb() != null) {
+                super.shutdown();
+            }
+        } finally {
+            replicationPort.ifPresent(ReplicationPort::close);
+        }
     }
 
     @Override
@@ -282,21 +354,30 @@ final class DataAwarePeer extends QuorumPeer {
         if (getCurrentEpoch() == 0) {
             raiseEpoch();
         }
+        ReplicationPort port = holdReplicationPort();
+        Leader created;
+        creatingLeader = true;
+        try {
+            created = new Leader(this, leaderServer(data));
+        } finally {
+            creatingLeader = false;
+        }
+        ZooKeeperInternals.replaceListeners(created, port.beginTerm());
+        ZooKeeperInternals.setAuthenticator(this, new NullQuorumAuthServer());
+        return created;
+    }
+
+    private LeaderZooKeeperServer leaderServer(FileTxnSnapLog data) throws IOException {
         long lastZxid = getLastLoggedZxid();
         LeaseAwareDatabase database = (LeaseAwareDatabase) getZkDb();
-        Leader created = new Leader(this, new LeaderZooKeeperServer(data, this, database) {
+        return new LeaderZooKeeperServer(data, this, database) {
             /** This runs before any client can reconnect, which gives its session the whole timeout again. */
             @Override
             public void createSessionTracker() {
                 super.createSessionTracker();
                 database.timeLeft(lastZxid).forEach(sessionTracker::touchSession);
             }
-        });
-        gate.ifPresent(present -> {
-            ZooKeeperInternals.listeners(created).replaceAll(present::admitFollowers);
-            ZooKeeperInternals.setAuthenticator(this, new NullQuorumAuthServer());
-        });
-        return created;
+        };
     }
 
     /**

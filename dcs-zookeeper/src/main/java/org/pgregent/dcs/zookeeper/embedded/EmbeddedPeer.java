@@ -43,7 +43,7 @@ final class EmbeddedPeer {
     private static final String NOT_LOADED = "Unable to run quorum server";
 
     /** Keeps a reference to the {@link QuorumPeer}, so that the server can be shut down at any stage of its startup. */
-    private static final class Main extends QuorumPeerMain {
+    private final class Main extends QuorumPeerMain {
         private final EmbeddedSettings settings;
         private final boolean mayBootstrap;
         private volatile DataAwarePeer peer;
@@ -55,7 +55,7 @@ final class EmbeddedPeer {
 
         @Override
         protected QuorumPeer getQuorumPeer() throws SaslException {
-            peer = new DataAwarePeer(settings, mayBootstrap);
+            peer = new DataAwarePeer(settings, mayBootstrap, EmbeddedPeer.this::recordFailure);
             return peer;
         }
     }
@@ -234,14 +234,16 @@ final class EmbeddedPeer {
         thread.interrupt();
         long deadline = System.nanoTime() + SHUTDOWN_TIMEOUT.toNanos();
         // Repeat the shutdown, because a server that is still starting may bind its ports after the first call.
+        boolean mayBeStarting;
         do {
+            mayBeStarting = thread.isAlive();
             QuorumPeer peer = main.peer;
             if (peer != null) {
                 peer.shutdown();
                 peer.join(JOIN_TIMEOUT.toMillis());
             }
             thread.join(JOIN_TIMEOUT.toMillis());
-        } while (thread.isAlive() && System.nanoTime() - deadline < 0);
+        } while (mayBeStarting && System.nanoTime() - deadline < 0);
         if (thread.isAlive()) {
             LOG.warn(
                     "The embedded ZooKeeper server did not stop within {} s; its ports may still be in use",

@@ -6,17 +6,13 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.OutputStream;
 import java.io.SequenceInputStream;
-import java.io.UncheckedIOException;
 import java.net.InetAddress;
 import java.net.Proxy;
-import java.net.ServerSocket;
 import java.net.Socket;
 import java.net.SocketAddress;
 import java.net.SocketException;
 import java.nio.ByteBuffer;
 import java.time.Duration;
-import java.util.ArrayDeque;
-import java.util.Queue;
 import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -24,8 +20,6 @@ import javax.security.sasl.SaslException;
 import org.apache.zookeeper.server.quorum.auth.QuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
 import org.pgregent.dcs.spi.net.Handshakes;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Authenticates the connections to the election port and to the leader's port before ZooKeeper reads them. ZooKeeper
@@ -33,8 +27,6 @@ import org.slf4j.LoggerFactory;
  * silent strangers could keep a server out of the quorum. It also resolves host names that a stranger has sent.
  */
 final class PeerPortGate {
-
-    private static final Logger LOG = LoggerFactory.getLogger(PeerPortGate.class);
 
     /** An address list and a SASL token have a few hundred bytes. ZooKeeper would allocate up to 2 MB for a token. */
     private static final int PACKET_MAX = 2048;
@@ -47,13 +39,11 @@ final class PeerPortGate {
     private final QuorumAuthServer sasl;
     private final Duration deadline;
     private final Handshakes voters;
-    private final Handshakes followers;
 
     PeerPortGate(Duration deadline, Supplier<Set<InetAddress>> members) throws SaslException {
         this.sasl = new SaslQuorumAuthServer(true, QuorumJaasConfiguration.SERVER, Set.of());
         this.deadline = deadline;
         this.voters = new Handshakes(deadline, members);
-        this.followers = new Handshakes(deadline, members);
     }
 
     /** Passes a connection to the election port on, once it has authenticated. */
@@ -65,17 +55,10 @@ final class PeerPortGate {
         });
     }
 
-    /** Returns a socket that accepts only the authenticated connections of the leader's {@code listener}. */
-    ServerSocket admitFollowers(ServerSocket listener) {
-        try {
-            FollowerListener gated = new FollowerListener(listener);
-            Thread thread = new Thread(gated::acceptAll, "zookeeper-follower-gate");
-            thread.setDaemon(true);
-            thread.start();
-            return gated;
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+    /** Blocks until a connection to the {@link ReplicationPort} has authenticated, or throws. */
+    void authenticateFollower(Socket socket) throws IOException {
+        socket.setSoTimeout(Math.toIntExact(deadline.toMillis()));
+        authenticate(socket);
     }
 
     private void authenticate(Socket socket) throws IOException {
@@ -168,76 +151,6 @@ final class PeerPortGate {
         @Override
         public synchronized void close() throws IOException {
             socket.close();
-        }
-    }
-
-    private final class FollowerListener extends ServerSocket {
-        private final ServerSocket listener;
-        private final Queue<Socket> admitted = new ArrayDeque<>();
-
-        FollowerListener(ServerSocket listener) throws IOException {
-            this.listener = listener;
-        }
-
-        void acceptAll() {
-            try (ServerSocket closing = this) {
-                while (!closing.isClosed()) {
-                    Socket socket = listener.accept();
-                    followers.start(ZooKeeperInternals.transport(socket), socket.getInetAddress(), () -> {
-                        socket.setSoTimeout(Math.toIntExact(deadline.toMillis()));
-                        socket.setTcpNoDelay(true);
-                        authenticate(socket);
-                        admit(socket);
-                    });
-                }
-            } catch (IOException e) {
-                LOG.debug("The ZooKeeper leader no longer accepts followers", e);
-            }
-        }
-
-        private synchronized void admit(Socket socket) throws SocketException {
-            requireOpen();
-            admitted.add(socket);
-            notifyAll();
-        }
-
-        private void requireOpen() throws SocketException {
-            if (isClosed()) {
-                throw new SocketException("the leader's port is closed");
-            }
-        }
-
-        @Override
-        public synchronized Socket accept() throws IOException {
-            try {
-                while (admitted.isEmpty()) {
-                    requireOpen();
-                    wait();
-                }
-                return admitted.remove();
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                throw new SocketException("interrupted while waiting for a follower");
-            }
-        }
-
-        @Override
-        public synchronized void close() throws IOException {
-            listener.close();
-            notifyAll();
-            while (!admitted.isEmpty()) {
-                admitted.remove().close();
-            }
-        }
-
-        @Override
-        public boolean isClosed() {
-            return listener.isClosed();
-        }
-
-        @Override
-        public SocketAddress getLocalSocketAddress() {
-            return listener.getLocalSocketAddress();
         }
     }
 }

@@ -1,12 +1,14 @@
 package org.pgregent.dcs.zookeeper.embedded;
 
 import io.netty.bootstrap.ServerBootstrap;
+import java.io.IOException;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.net.ServerSocket;
 import java.net.Socket;
 import java.nio.ByteBuffer;
 import java.util.List;
+import org.apache.zookeeper.common.QuorumX509Util;
 import org.apache.zookeeper.server.NettyServerCnxnFactory;
 import org.apache.zookeeper.server.ServerCnxnFactory;
 import org.apache.zookeeper.server.quorum.Leader;
@@ -23,6 +25,7 @@ final class ZooKeeperInternals {
     private static final VarHandle CONTENT = field(Message.class, "buffer", ByteBuffer.class);
     private static final VarHandle LISTENERS = field(Leader.class, "serverSockets", List.class);
     private static final VarHandle AUTHENTICATOR = field(QuorumPeer.class, "authServer", QuorumAuthServer.class);
+    private static final VarHandle TLS = field(QuorumPeer.class, "x509Util", QuorumX509Util.class);
     private static final VarHandle BOOTSTRAP = field(NettyServerCnxnFactory.class, "bootstrap", ServerBootstrap.class);
     private static final VarHandle TRANSPORT = field(UnifiedSocket.class, "prependableSocket", PrependableSocket.class);
 
@@ -36,14 +39,23 @@ final class ZooKeeperInternals {
         return (ByteBuffer) CONTENT.get(message);
     }
 
-    /** Returns the modifiable list of the sockets on which the leader is going to accept its followers. */
-    static List<ServerSocket> listeners(Leader leader) {
-        return (List<ServerSocket>) LISTENERS.get(leader);
+    /** Closes the sockets that a new leader has bound, and makes it accept its followers on {@code listener}. */
+    static void replaceListeners(Leader leader, ServerSocket listener) throws IOException {
+        List<ServerSocket> listeners = (List<ServerSocket>) LISTENERS.get(leader);
+        for (ServerSocket unused : listeners) {
+            unused.close();
+        }
+        listeners.clear();
+        listeners.add(listener);
     }
 
     /** Replaces the authentication that the leader performs on each socket that it accepts. */
     static void setAuthenticator(QuorumPeer peer, QuorumAuthServer authenticator) {
         AUTHENTICATOR.set(peer, authenticator);
+    }
+
+    static QuorumX509Util tls(QuorumPeer peer) {
+        return (QuorumX509Util) TLS.get(peer);
     }
 
     static ServerBootstrap bootstrap(ServerCnxnFactory factory) {

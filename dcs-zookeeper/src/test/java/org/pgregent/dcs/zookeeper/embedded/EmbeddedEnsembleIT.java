@@ -168,13 +168,14 @@ class EmbeddedEnsembleIT {
             ensemble.killAll();
             EmbeddedSettings.Server one =
                     EmbeddedSettings.Server.parse(ensemble.servers().get(0));
-            for (HostPort taken : new HostPort[] {one.client(), one.election()}) {
+            for (HostPort taken : new HostPort[] {one.client(), one.election(), one.peer()}) {
                 try (ServerSocket socket = new ServerSocket()) {
                     socket.bind(new InetSocketAddress(taken.host(), taken.port()));
+                    String logged = taken.equals(one.peer()) ? "cannot listen on " + taken : "; restarting it";
                     ensemble.startAll();
                     ensemble.awaitServing(2, 3);
                     Ensemble.await(
-                            "the restart is logged", () -> ensemble.log(1).contains("; restarting it"));
+                            "the restart is logged", () -> ensemble.log(1).contains(logged));
                     assertThat(ensemble.status(1)).isNotEqualTo(ServerStatus.SERVING);
                 }
                 ensemble.awaitServing(1);

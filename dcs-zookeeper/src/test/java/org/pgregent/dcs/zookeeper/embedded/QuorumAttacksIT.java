@@ -4,7 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.io.IOException;
+import java.net.BindException;
 import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -89,6 +91,18 @@ class QuorumAttacksIT {
                 Ensemble.await(
                         "the restart", () -> writes(dcs) && open.log(leader).contains("none of the pending"));
             }
+        }
+    }
+
+    /** The server could win the next election, and would then be unable to accept its followers. */
+    @Test
+    void aLocalUserCannotTakeAFollowersReplicationPort() throws Exception {
+        int follower = shared.leader() % 3 + 1;
+        HostPort port = EmbeddedSettings.Server.parse(shared.servers().get(follower - 1))
+                .peer();
+        try (ServerSocket squatter = new ServerSocket()) {
+            squatter.setReuseAddress(true);
+            assertThatThrownBy(() -> squatter.bind(port.resolve())).isInstanceOf(BindException.class);
         }
     }
 
@@ -200,7 +214,7 @@ class QuorumAttacksIT {
                     socket = new Socket(port.host(), port.port(), InetAddress.getByName("127.0.0.77"), 0);
                     socket.getOutputStream().write(new byte[] {22, 3, 3, 0x3f, 0});
                 } catch (IOException notListening) {
-                    // Only the leader listens on its replication port, and a server may be down.
+                    // The server is down.
                 }
             }
         }
