@@ -211,7 +211,7 @@ public final class RestApi {
                                 502, "the /failsafe key does not exist because failsafe_mode is not enabled"));
             case METRICS -> new Reply(200, "text/plain", regentApi.metrics(status()));
             case PAGE -> StatusPage.file(path).orElseThrow();
-            case PAGE_DATA, HEALTH, NODE_HEALTH, CAUSES, LOGS, DRAIN ->
+            case PAGE_DATA, HEALTH, NODE_HEALTH, RECOVERY, CAUSES, LOGS, DRAIN ->
                 reports.containsKey(route) ? Reply.json(200, reports.get(route).of(query)) : unknown();
 
             case EXPLAIN -> Reply.json(200, regentApi.explain(status()));

@@ -21,6 +21,7 @@ public enum Route {
     PAGE_DATA("GET", "/regent/cluster", Access.VIEWER, Lane.PAGE),
     HEALTH("GET", "/regent/health", Access.VIEWER, Lane.HEALTH),
     NODE_HEALTH("GET", Health.NODE_PATH, Access.OPERATOR, Lane.NODE),
+    RECOVERY("GET", Route.RECOVERY_PATH, Access.ANYONE, Lane.PAGE),
 
     LOGS("GET", "/regent/logs", Access.AUTHENTICATED, Lane.HEALTH),
     EXPLAIN("GET", "/regent/explain", Access.OPERATOR, Lane.DIRECT),
@@ -49,6 +50,8 @@ public enum Route {
     MPP("POST", "/mpp", Access.ADMINISTRATOR, Lane.CHANGE),
     HEALTH_CHECK("GET", "/*", Access.ANYONE, Lane.DIRECT),
     UNKNOWN("GET", "/regent/*", Access.OPERATOR, Lane.DIRECT);
+
+    public static final String RECOVERY_PATH = "/regent/recovery";
 
     /** Who may call an endpoint; {@link AccessControl} checks it. */
     enum Access {

@@ -70,6 +70,8 @@ class RestReferenceTest {
             case PAGE_DATA -> "What the status page shows. It is taken from the last HA cycle.";
             case HEALTH -> "The [problems of the cluster](health.md), with their remedies.";
             case NODE_HEALTH -> "The problems of this node only.";
+            case RECOVERY ->
+                "The signed notices of `regent recover`, from which a lost machine learns that it must stop.";
             case EXPLAIN ->
                 "The last HA decision with its rule and inputs, why each member can or cannot become leader, the remaining lease time, and the phases of the last failover and switchover.";
             case DECISIONS -> "The last 100 distinct HA decisions, oldest first.";

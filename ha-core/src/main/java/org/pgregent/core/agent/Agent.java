@@ -79,6 +79,7 @@ public final class Agent implements AutoCloseable {
     private final ActionExecutor executor;
     private final MembershipRecord membershipRecord;
     private final EvidenceKeeper evidence;
+    private final RecoveryWatch recoveries;
     private final FailsafeKeeper failsafe;
     private final Watch watch;
     private volatile boolean shutdownRequested;
@@ -115,7 +116,8 @@ public final class Agent implements AutoCloseable {
         this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
         this.requests = new PendingRequests(ports.waker());
         PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
-        this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base());
+        this.recoveries = new RecoveryWatch(local, ports);
+        this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base(), recoveries);
         this.evidence = new EvidenceKeeper(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(
                 () -> this.local,
@@ -170,6 +172,15 @@ public final class Agent implements AutoCloseable {
 
     public PendingRequests requests() {
         return requests;
+    }
+
+    public RecoveryWatch recoveries() {
+        return recoveries;
+    }
+
+    /** Queries the known members for a recovery while the agent waits for the DCS, before the first {@link #step}. */
+    public void checkForRecovery() {
+        recoveries.poll(evidence.members(), ClusterView.UNKNOWN, settings);
     }
 
     public FailsafeResponder failsafeResponder() {
@@ -238,9 +249,11 @@ public final class Agent implements AutoCloseable {
                         .orElse(byLease));
         ClusterView keys = clusterAtPeerQuery.orElseGet(this::renewAndRead);
         readSettings(keys);
+        recoveries.poll(evidence.members(), keys, settings);
         NodeView node = readNode(failsafe.timeForPostgres(budget.forPostgres()), true);
         ClusterView cluster = evidence.correct(keys, node);
         lastSeenWritable = node.mayBeWritable();
+        recoveries.observed(node);
         runCallbacks(cluster, node);
         Now now = new Now(
                 ports.clock().monotonicNanos(),

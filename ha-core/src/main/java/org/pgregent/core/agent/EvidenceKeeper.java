@@ -58,6 +58,11 @@ final class EvidenceKeeper {
         return dcs.correctedBy(valid, node);
     }
 
+    /** Returns the REST API URLs of the nodes that have been members. */
+    Map<String, String> members() {
+        return evidence.members();
+    }
+
     /** Returns the floors that this node has saved and the DCS has lost. */
     Optional<Floors> lostFloors() {
         return Optional.of(evidence.floors()).filter(any -> outdated);

@@ -20,10 +20,12 @@ final class MembershipRecord {
 
     private final Postgres postgres;
     private final String prefix;
+    private final RecoveryWatch recoveries;
     private boolean failureLogged;
 
     /** The record includes the cluster's DCS path, so the node counts as new after a change of scope or namespace. */
-    MembershipRecord(Postgres postgres, String basePath) {
+    MembershipRecord(Postgres postgres, String basePath, RecoveryWatch recoveries) {
+        this.recoveries = recoveries;
         this.postgres = postgres;
         this.prefix = basePath + " ";
     }
@@ -34,7 +36,8 @@ final class MembershipRecord {
                 .filter(SystemId::isValid)
                 .map(SystemId::new);
         boolean here = recorded.filter(text -> text.startsWith(prefix)).isPresent();
-        return new Membership(here ? id : Optional.empty(), here ? Optional.empty() : id, postgres.isCopied());
+        return new Membership(
+                here ? id : Optional.empty(), here ? Optional.empty() : id, postgres.isCopied(), recoveries.view());
     }
 
     /**
@@ -44,7 +47,7 @@ final class MembershipRecord {
      */
     void update(ClusterView cluster, NodeView node) {
         Optional<SystemId> id = node.postgres().systemId();
-        if (node.postgres().dataDir() == DataDir.EMPTY && node.membership().equals(Membership.NONE)) {
+        if (node.postgres().dataDir() == DataDir.EMPTY && node.membership().isNew()) {
             id = cluster.systemId();
         }
         // Write no record if this node's files were copied from another machine and the leader key has this node's name

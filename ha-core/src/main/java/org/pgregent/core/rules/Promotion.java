@@ -114,7 +114,9 @@ final class Promotion {
         long last = Math.max(
                 s.memory().dcs().highestTimeline(),
                 s.postgres().wal().timeline().map(Timeline::number).orElse(1L));
-        Timeline next = new Timeline(last + 1);
+        long archived =
+                s.node().membership().recovery().usedTimeline(s.postgres().systemId());
+        Timeline next = new Timeline(Math.max(last, archived) + 1);
         return s.then(
                 new Action.RecordTimeline(next, PromotionCheck.floorsFor(s, next), Successor.statusVersion(s)),
                 "reserving timeline " + next + " in the DCS before the promotion",

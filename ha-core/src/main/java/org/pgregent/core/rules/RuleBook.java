@@ -18,6 +18,9 @@ public final class RuleBook {
             ruleGroup(
                     "Fencing: stop a primary that may no longer accept writes",
                     always -> true,
+                    rule(
+                            "'regent recover' has continued the cluster without this node: stay stopped",
+                            RemovedNode::stayStopped),
                     rule("the lease has expired or is about to expire: stop the primary", Fencing::stopOnLeaseExpiry)
                             .notInPause(),
                     rule("another node holds the leader key: stop this primary immediately", Fencing::anotherLeads)
@@ -73,6 +76,12 @@ public final class RuleBook {
                     rule(
                             "the primary keeps the member list in the /failsafe key up to date",
                             FailsafeLeader::updateFailsafeKey)),
+            ruleGroup(
+                    "The agent has just started",
+                    always -> true,
+                    rule(
+                            "no node becomes primary before it has queried the members for a recovery",
+                            RemovedNode::awaitCheck)),
             ruleGroup(
                     "A new generation of the cluster",
                     always -> true,

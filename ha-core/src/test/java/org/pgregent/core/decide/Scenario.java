@@ -33,6 +33,9 @@ import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.QuorumRecovery;
+import org.pgregent.core.model.RecoveryNotice;
+import org.pgregent.core.model.RecoveryView;
 import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.SafeTimes;
@@ -84,6 +87,8 @@ import org.pgregent.core.stop.Purpose;
  *     guard=absent|idle|armed
  *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
+ *     removed                    'regent recover' on n3 has removed this node; recovery-unchecked: that is not known yet
+ *     archived-tl=5              'regent recover' on this node has found that timeline in the archive
  *     copied, moved              was a member on another machine, or under another scope
  *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin
  *     slots=a:logical,b:failover,c:synced   (failover and synced slots exist since PostgreSQL 17)
@@ -504,7 +509,20 @@ final class Scenario {
         Optional<SystemId> here = node.has("never-member") || moved
                 ? Optional.empty()
                 : Optional.of(new SystemId(node.has("upgraded") ? OTHER_ID : ID));
-        return new Membership(here, moved ? Optional.of(new SystemId(ID)) : Optional.empty(), node.has("copied"));
+        return new Membership(
+                here, moved ? Optional.of(new SystemId(ID)) : Optional.empty(), node.has("copied"), recovery());
+    }
+
+    private RecoveryView recovery() {
+        RecoveryNotice notice = new RecoveryNotice(new NodeName("n3"), Instant.EPOCH, "proof");
+        SystemId system = new SystemId(node.has("upgraded") ? OTHER_ID : ID);
+        return new RecoveryView(
+                !node.has("recovery-unchecked"),
+                node.has("removed") ? Optional.of(notice) : Optional.empty(),
+                node.number("archived-tl").stream()
+                        .map(used -> new QuorumRecovery(notice, new TreeMap<>(), system, new Timeline(used)))
+                        .toList(),
+                Map.of());
     }
 
     /**

@@ -57,6 +57,11 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
 
     static final String EVERY_PAUSE_ENDS = "every-pause-of-a-pooler-ends";
 
+    /** A lost machine that has reached the survivor of a recovery never runs PostgreSQL again, and keeps its data. */
+    static final String REMOVED_STAYS_STOPPED = "a-machine-removed-by-a-recovery-stays-stopped";
+
+    static final String SURVIVOR_IS_NOT_REMOVED = "a-removed-machine-cannot-remove-the-survivor";
+
     static final String LEFT_RUNNING = "working-primary-is-not-stopped";
     static final String ONLY_FOR_A_SUCCESSOR = "a-leader-steps-down-only-for-a-successor";
 
@@ -69,12 +74,16 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
         return List.of(
                 new Invariant(ONE_GENERATION, cluster -> cluster.generations().violation()),
                 new Invariant(ONE_PRIMARY, Invariant::twoPrimaries),
+                new Invariant(
+                        REMOVED_STAYS_STOPPED, cluster -> cluster.majorityLoss().removedNodeRuns()),
+                new Invariant(SURVIVOR_IS_NOT_REMOVED, cluster -> cluster.majorityLoss()
+                        .survivorIsRemoved()),
                 new Invariant(WRITABLE_ONLY_UNDER_A_LEASE, Invariant::writableWithoutLease));
     }
 
     void check(SimCluster cluster) {
         Optional<String> violation = broken.apply(cluster);
-        if (violation.isPresent() && !cluster.setbacks().suspends(name)) {
+        if (violation.isPresent() && !cluster.suspends(name)) {
             throw new Violation(name, violation.get());
         }
     }

@@ -46,6 +46,7 @@ final class Mutants {
         all.addAll(RuleMutants.all());
         all.addAll(SyncMutants.all());
         all.addAll(GenerationMutants.ALL);
+        all.addAll(MajorityLoss.MUTANTS);
         return all;
     }
 

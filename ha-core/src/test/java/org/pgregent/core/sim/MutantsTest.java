@@ -71,6 +71,7 @@ class MutantsTest {
         Simulation simulation = SimulationTest.of(seed)
                 .mode(modeFor(mutant))
                 .with(mutant)
+                .losingTheMajority(MajorityLoss.MUTANTS.contains(mutant))
                 .replacingData(GenerationMutants.ALL.contains(mutant));
         Set<Fault> faults = hints.stream().skip(1).map(Fault::valueOf).collect(Collectors.toSet());
         // A missing primary is reported only after a period without faults, so inject faults less often for bugs that

@@ -14,6 +14,7 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
+import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.port.Failsafe;
 
 /** Runs the production {@link Agent} on a simulated node. */
@@ -42,6 +43,11 @@ class RealAgent implements SimAgent {
     @Override
     public void submit(NodeRequest request, Consumer<PendingRequests.Answer> onAnswer) {
         agent.requests().submit(request, onAnswer);
+    }
+
+    @Override
+    public Optional<RecoveryReport> recoveryReport() {
+        return Optional.of(agent.recoveries().report());
     }
 
     @Override

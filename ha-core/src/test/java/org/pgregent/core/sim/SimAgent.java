@@ -9,6 +9,7 @@ import org.pgregent.core.agent.Ports;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
+import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.port.Failsafe;
 
 /**
@@ -42,6 +43,11 @@ interface SimAgent {
      */
     default boolean isOutsideFailsafe() {
         return false;
+    }
+
+    /** Handles {@code GET /regent/recovery}. */
+    default Optional<RecoveryReport> recoveryReport() {
+        return Optional.empty();
     }
 
     /** Returns the reason why the agent exited, or empty while it runs. */

@@ -33,6 +33,7 @@ final class SimCluster {
     private final Liveness liveness;
     private final OtherSite otherSite;
     private final Setbacks setbacks;
+    private final MajorityLoss majorityLoss;
     private final FloorLedger floors = new FloorLedger(this);
     private final GenerationChanges generations = new GenerationChanges(this);
     private final SlotConsumer consumer;
@@ -65,6 +66,7 @@ final class SimCluster {
         this.liveness = new Liveness(this);
         this.otherSite = new OtherSite(this);
         this.setbacks = new Setbacks(this);
+        this.majorityLoss = new MajorityLoss(this);
         this.consumer = new SlotConsumer(this);
         this.pooler = new SimPooler(this);
         for (int i = 0; i < setup.nodes(); i++) {
@@ -80,9 +82,17 @@ final class SimCluster {
      * exception.
      */
     void violated(String invariant, String message) {
-        if (!setbacks.suspends(invariant)) {
+        if (!suspends(invariant)) {
             scheduler.fail(new Violation(invariant, message));
         }
+    }
+
+    boolean suspends(String invariant) {
+        return setbacks.suspends(invariant) || majorityLoss.suspends(invariant);
+    }
+
+    MajorityLoss majorityLoss() {
+        return majorityLoss;
     }
 
     Setup setup() {

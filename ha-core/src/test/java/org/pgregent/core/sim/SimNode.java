@@ -53,6 +53,8 @@ final class SimNode {
     /** Whether the agent's configuration has the address of another DCS. */
     boolean usesSecondDcs;
 
+    final SimRecoveries.Disk recoveries = new SimRecoveries.Disk();
+
     SimNode(SimCluster cluster, int index) {
         this.cluster = cluster;
         this.index = index;
@@ -227,6 +229,9 @@ final class SimNode {
                         new SimScripts(this, agentProcess),
                         cluster.pooler().seenBy(this, () -> wakeAgent(agentProcess)),
                         generations.forNewAgent(() -> wakeAgent(agentProcess)),
+                        cluster.majorityLoss().possible
+                                ? Optional.of(new SimRecoveries(this, agentProcess))
+                                : Optional.empty(),
                         random::nextLong,
                         () -> wakeAgent(agentProcess)));
         SimAgent running = cluster.agentFactory().make(local(), ports);

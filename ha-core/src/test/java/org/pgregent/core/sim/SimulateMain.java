@@ -24,6 +24,7 @@ final class SimulateMain {
         private boolean keepGoing;
         private boolean machineFreeze;
         private boolean generations;
+        private boolean recoveries;
         private int nodes;
         private String mode = Mode.ANY;
         private int jobs = Runtime.getRuntime().availableProcessors();
@@ -74,6 +75,7 @@ final class SimulateMain {
                 case "--hashes" -> options.hashes = true;
                 case "--keep-going" -> options.keepGoing = true;
                 case "--generations" -> options.generations = true;
+                case "--recoveries" -> options.recoveries = true;
                 case "--machine-freeze" -> options.machineFreeze = true;
                 case "--mutant" -> mutant(options, ++i < args.length ? args[i] : "");
                 default -> throw new IllegalArgumentException("unknown option " + args[i]);
@@ -161,7 +163,8 @@ final class SimulateMain {
             String replay = options.mutantName.isEmpty() ? "" : " --mutant " + options.mutantName;
             System.out.println(failed.get().report(options.trace ? Integer.MAX_VALUE : 60)
                     + replay
-                    + (options.generations ? " --generations" : ""));
+                    + (options.generations ? " --generations" : "")
+                    + (options.recoveries ? " --recoveries" : ""));
             return 1;
         }
         if (!failedSeeds.isEmpty()) {
@@ -195,6 +198,7 @@ final class SimulateMain {
                         Duration.ofMinutes(options.minutes))
                 .converges(Duration.ofMinutes(3))
                 .with(options.mutant)
+                .losingTheMajority(options.recoveries || MajorityLoss.MUTANTS.contains(options.mutant))
                 .replacingData(options.generations || GenerationMutants.ALL.contains(options.mutant))
                 .keepingTheTrace(options.trace);
         return options.faults.isEmpty() ? simulation : simulation.focusedOn(options.faults, Duration.ofSeconds(10));

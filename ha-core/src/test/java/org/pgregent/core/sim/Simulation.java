@@ -86,6 +86,7 @@ final class Simulation {
     private UnaryOperator<Setup> focus = UnaryOperator.identity();
     private boolean keepTrace;
     private boolean replacesData;
+    private boolean losesMajority;
     private Mutant mutant = Mutant.NONE;
     private Optional<SimAgent.Factory> maker = Optional.empty();
 
@@ -128,6 +129,12 @@ final class Simulation {
     /** Adds restores and upgrades, and restricts the faults to those that go with them. */
     Simulation replacingData(boolean on) {
         replacesData = on;
+        return this;
+    }
+
+    /** Runs {@link MajorityLoss} instead of the usual faults. */
+    Simulation losingTheMajority(boolean on) {
+        losesMajority = on;
         return this;
     }
 
@@ -201,7 +208,13 @@ final class Simulation {
     private void runPhases(SimCluster cluster) {
         Scheduler scheduler = cluster.scheduler();
         mutant.world().accept(cluster);
+        cluster.majorityLoss().possible = losesMajority;
         cluster.begin();
+        if (losesMajority) {
+            awaitConvergence(cluster, FORMING_MAX, "startup");
+            cluster.majorityLoss().run();
+            return;
+        }
         if (replacesData) {
             cluster.generations().begin();
         }

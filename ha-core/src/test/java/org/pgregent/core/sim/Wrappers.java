@@ -50,6 +50,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -66,6 +67,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -82,6 +84,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -98,6 +101,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -114,6 +118,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -130,6 +135,7 @@ final class Wrappers {
                 scripts,
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }
@@ -146,6 +152,7 @@ final class Wrappers {
                 p.scripts(),
                 p.clients(),
                 p.generations(),
+                p.recoveries(),
                 p.randomSeeds(),
                 p.waker());
     }

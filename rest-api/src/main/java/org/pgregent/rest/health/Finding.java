@@ -54,6 +54,7 @@ public record Finding(Check check, Severity severity, String problem, String rem
         LAG,
         SYNCHRONOUS_STANDBY,
         FAILOVER,
+        RECOVERY,
         POOLER,
         SLOT,
         ARCHIVE,

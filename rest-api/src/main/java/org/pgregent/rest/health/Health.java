@@ -11,12 +11,14 @@ import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BiFunction;
+import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.RecoveryView;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
@@ -45,6 +47,7 @@ public final class Health {
     private final Clock clock;
     private final Diagnostics diagnostics;
     private final BiFunction<String, Duration, CompletableFuture<HttpResponse<String>>> get;
+    private final Supplier<RecoveryView> recoveries;
     private final BackgroundCheck<NodeReport> checks;
     private final BackgroundCheck<CommitProbe.Result> commits;
     private final BackgroundCheck<List<Dcs.Server>> dcsServers;
@@ -61,14 +64,16 @@ public final class Health {
             NodeChecks node,
             Diagnostics diagnostics,
             Dcs dcs,
+            Supplier<RecoveryView> recoveries,
             BiFunction<String, Duration, CompletableFuture<HttpResponse<String>>> get) {
         this.name = name;
         this.board = board;
         this.clock = clock;
         this.diagnostics = diagnostics;
         this.get = get;
+        this.recoveries = recoveries;
         this.checks = new BackgroundCheck<>(
-                () -> node.run(board.last(), clock.wall()),
+                () -> node.run(board.last(), clock.wall()).withFindings(RecoveryChecks.returned(recoveries.get())),
                 NodeReport.failed("The checks on " + name + " did not finish", "Check its disks and its load"));
         this.commits = new BackgroundCheck<>(
                 () -> diagnostics.commits(board.last().map(cycle -> cycle.node().postgres()), QUERY_TIMEOUT),
@@ -80,6 +85,10 @@ public final class Health {
 
     /** Returns the state of the cluster. It needs no DCS, because the last known members are asked directly. */
     public Map<String, Object> ofCluster() {
+        Optional<Finding> removal = removal();
+        if (removal.isPresent()) {
+            return HealthJson.ofRemovedNode(name, removal.get());
+        }
         Map<NodeName, MemberView> members = members();
         CompletableFuture<List<Dcs.Server>> dcs = dcsServers.result(AGE_MAX);
         Map<NodeName, CompletableFuture<Optional<NodeReport>>> agents = new TreeMap<>();
@@ -110,6 +119,10 @@ public final class Health {
         return HealthJson.of(survey, findings, degradedFor(findings));
     }
 
+    private Optional<Finding> removal() {
+        return recoveries.get().removedBy().map(notice -> RecoveryChecks.removed(name, notice));
+    }
+
     /** Returns the response to {@link #NODE_PATH}. */
     public Map<String, Object> ofNode() {
         return own().join().toJson();
@@ -117,6 +130,10 @@ public final class Health {
 
     /** Returns the findings without waiting and without asking other members. This node's are those of the previous run. */
     public List<Finding> known() {
+        Optional<Finding> removal = removal();
+        if (removal.isPresent()) {
+            return List.of(removal.get());
+        }
         Map<NodeName, NodeReport> reports = checks.known(METRICS_AGE_MAX)
                 .map(report -> Map.of(name, report))
                 .orElse(Map.of());

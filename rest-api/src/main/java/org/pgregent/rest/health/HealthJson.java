@@ -61,6 +61,21 @@ final class HealthJson {
         return down ? Outage.of(survey).forecast() : Forecast.of(survey).sentence(survey);
     }
 
+    /** Returns the response of a node that {@code regent recover} has removed. */
+    static Map<String, Object> ofRemovedNode(NodeName name, Finding removal) {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("state", "DOWN");
+        json.put("summary", removal.problem() + ". " + removal.remedy());
+        json.put("forecast", name + " stays stopped and keeps its data, which may have commits that the cluster lacks");
+        json.put("status", "critical");
+        json.put("problems", List.of(removal.toJson()));
+        json.put("nodes", Map.of());
+        json.put("dcs_servers", 0);
+        json.put("dcs_serving", 0);
+        json.put("reported_by", name.value());
+        return json;
+    }
+
     /** A primary that runs knows best, because its standbys also receive the WAL of commits that never return. */
     private static String withoutWrites(Survey survey) {
         Optional<Long> seconds = survey.leader()

@@ -67,6 +67,11 @@ record NodeReport(
         return new NodeReport(findings, postgres, facts, lagging, all);
     }
 
+    NodeReport withFindings(List<Finding> more) {
+        return new NodeReport(
+                Stream.concat(findings.stream(), more.stream()).toList(), postgres, facts, lagging, details);
+    }
+
     Optional<String> text(String detail) {
         return Optional.ofNullable(details.get(detail)).map(Object::toString);
     }

@@ -165,7 +165,9 @@ public final class Node implements NodeLifecycle {
                     startRestEarly();
                     onListening.get().run();
                 }
-                injector.getInstance(DuplicateNameCheck.class).check(stopping::get, new WaitingForTheDcs());
+                // A removed node may never have a DCS again, but its HA loop must keep PostgreSQL stopped.
+                injector.getInstance(DuplicateNameCheck.class)
+                        .check(() -> stopping.get() || isRemoved(), new WaitingForTheDcs());
                 if (stopping.get()) {
                     LOG.info("Shutting down before the DCS was reached");
                     injector.getInstance(UnmanagedServerCheck.class).stopGuardIfServerStopped();
@@ -193,6 +195,12 @@ public final class Node implements NodeLifecycle {
         }
     }
 
+    private boolean isRemoved() {
+        return Optional.ofNullable(agent.get())
+                .flatMap(created -> created.recoveries().view().removedBy())
+                .isPresent();
+    }
+
     /** Starts a REST API that answers only failsafe requests and {@code regentctl health} until the DCS is reached. */
     private void startRestEarly() throws ConfigException {
         agent.set(injector.getInstance(Agent.class));
@@ -210,6 +218,7 @@ public final class Node implements NodeLifecycle {
         /** In failsafe mode, starts the REST API early: the primary demotes itself if a member does not answer it. */
         @Override
         public void beforeRequest() throws ConfigException {
+            Optional.ofNullable(agent.get()).ifPresent(Agent::checkForRecovery);
             if (!Wiring.lastKnown(injector.getInstance(LocalNode.class)).failsafeMode()) {
                 return;
             }
@@ -273,6 +282,8 @@ public final class Node implements NodeLifecycle {
             if (early == null) {
                 rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
             } else {
+                // On a removed node, the wait for the DCS has ended with the port still open.
+                early.stopListening();
                 early.serveAll();
             }
             applyPendingReload();

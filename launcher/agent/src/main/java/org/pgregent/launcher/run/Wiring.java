@@ -17,6 +17,7 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.Ports;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.cluster.RecoveryJson;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Clock;
@@ -51,6 +52,7 @@ import org.pgregent.rest.StatusPage;
 import org.pgregent.rest.client.HttpBackups;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
+import org.pgregent.rest.client.HttpRecoveries;
 import org.pgregent.rest.health.Health;
 import org.pgregent.rest.health.NodeChecks;
 import org.pgregent.rest.metrics.Meters;
@@ -246,7 +248,8 @@ final class Wiring extends AbstractModule {
             Waker waker,
             DynamicConfigFile cached,
             ManagedPostmaster postmaster,
-            ServiceRegistration services) {
+            ServiceRegistration services)
+            throws PostgresException {
         Agent agent = new Agent(
                 local,
                 new Ports(
@@ -260,6 +263,7 @@ final class Wiring extends AbstractModule {
                         server.scripts(),
                         clients,
                         generations,
+                        HttpRecoveries.of(config.dcs().settings(), config.rest().outgoing()),
                         () -> ThreadLocalRandom.current().nextLong(),
                         waker));
         agent.statusBoard()
@@ -327,7 +331,15 @@ final class Wiring extends AbstractModule {
                 pooler,
                 backups,
                 generations);
-        Health health = new Health(local.name(), agent.statusBoard(), clock, checks, diagnostics, dcs, peers::get);
+        Health health = new Health(
+                local.name(),
+                agent.statusBoard(),
+                clock,
+                checks,
+                diagnostics,
+                dcs,
+                agent.recoveries()::view,
+                peers::get);
         LeaderChangeCauses causes =
                 new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
@@ -342,6 +354,8 @@ final class Wiring extends AbstractModule {
                         request -> health.ofCluster(),
                         Route.NODE_HEALTH,
                         request -> health.ofNode(),
+                        Route.RECOVERY,
+                        request -> RecoveryJson.fields(agent.recoveries().report()),
                         Route.PAGE_DATA,
                         request -> StatusPage.cluster(local, agent.statusBoard(), causes),
                         Route.DRAIN,

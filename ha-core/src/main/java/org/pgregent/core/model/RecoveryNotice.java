@@ -1,0 +1,11 @@
+package org.pgregent.core.model;
+
+import java.time.Instant;
+
+/**
+ * The statement that {@code regent recover} has replaced a quorum. It is public, and any node may pass it on.
+ *
+ * @param time for messages only; no decision compares the clocks of two machines
+ * @param proof a signature that was made with the secret of the replaced quorum
+ */
+public record RecoveryNotice(NodeName survivor, Instant time, String proof) {}

@@ -1,0 +1,118 @@
+package org.pgregent.rest.client;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.pgregent.core.cluster.Json;
+import org.pgregent.core.cluster.RecoveryJson;
+import org.pgregent.core.cluster.RecoveryProof;
+import org.pgregent.core.model.QuorumRecovery;
+import org.pgregent.core.model.RecoveryNotice;
+import org.pgregent.core.model.RecoveryReport;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.core.port.Recoveries;
+import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.rest.Route;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/** Keeps the records of {@code regent recover} in the quorum's data directory, and queries other agents over REST. */
+public final class HttpRecoveries implements Recoveries {
+
+    private static final Logger LOG = LoggerFactory.getLogger(HttpRecoveries.class);
+
+    private final String quorumSecret;
+    private final Path removalFile;
+    private final List<QuorumRecovery> history;
+    private final Optional<RecoveryNotice> savedRemoval;
+    private final HttpPeers client;
+
+    private HttpRecoveries(String quorumSecret, Path directory, TlsFiles tls) throws IOException {
+        this.quorumSecret = quorumSecret;
+        this.removalFile = directory.resolve(RecoveryJson.REMOVAL_FILE);
+        this.history = read(directory.resolve(RecoveryJson.HISTORY_FILE), RecoveryJson::parseHistory)
+                .orElse(List.of());
+        this.savedRemoval = read(removalFile, RecoveryJson::parseNotice);
+        // The survivor may have replaced the CA. A query contains no secret, and a notice has its own signature.
+        this.client =
+                new HttpPeers(new TlsFiles(Optional.empty(), tls.certificates(), tls.key(), tls.keyPassword(), false));
+    }
+
+    /**
+     * Returns empty unless the DCS is an embedded quorum with a secret.
+     *
+     * @throws PostgresException if a record cannot be read, because it may be the one that keeps this node stopped
+     */
+    public static Optional<Recoveries> of(Map<String, ?> dcsSettings, TlsFiles tls) throws PostgresException {
+        if (!(dcsSettings.get("embedded") instanceof Map<?, ?> embedded)) {
+            return Optional.empty();
+        }
+        Object secret = embedded.get("secret");
+        Object directory = embedded.get("data_dir");
+        if (secret == null || directory == null) {
+            return Optional.empty();
+        }
+        try {
+            return Optional.of(new HttpRecoveries(secret.toString(), Path.of(directory.toString()), tls));
+        } catch (IOException e) {
+            throw new PostgresException(
+                    "cannot read the records of 'regent recover' in " + directory + ": " + DataDirectory.reason(e), e);
+        }
+    }
+
+    private static <T> Optional<T> read(Path file, Function<String, Optional<T>> parser) throws IOException {
+        if (Files.notExists(file)) {
+            return Optional.empty();
+        }
+        Optional<T> content = parser.apply(Files.readString(file));
+        if (content.isEmpty()) {
+            throw new IOException(file.getFileName()
+                    + " is damaged. If this node is a member of the current cluster, delete that file");
+        }
+        return content;
+    }
+
+    @Override
+    public List<QuorumRecovery> history() {
+        return history;
+    }
+
+    @Override
+    public boolean replacesOwnQuorum(RecoveryNotice notice) {
+        return RecoveryProof.isSignedWith(quorumSecret, notice);
+    }
+
+    @Override
+    public Optional<RecoveryNotice> savedRemoval() {
+        return savedRemoval;
+    }
+
+    @Override
+    public void saveRemoval(RecoveryNotice notice) throws IOException {
+        AtomicFiles.write(removalFile, Json.spaced(RecoveryJson.fields(notice)) + "\n", AtomicFiles.PRIVATE_FILE);
+    }
+
+    @Override
+    public void query(String apiUrl, Duration timeout, Consumer<Optional<RecoveryReport>> done) {
+        Optional<String> base = RestRequests.baseOf(apiUrl);
+        if (base.isEmpty()) {
+            done.accept(Optional.empty());
+            return;
+        }
+        client.get(base.get() + Route.RECOVERY_PATH, timeout)
+                .thenApply(response -> RecoveryJson.parseReport(response.body()))
+                .exceptionally(failure -> {
+                    LOG.debug("{} has not reported its recoveries: {}", apiUrl, HttpPeers.reason(failure));
+                    return Optional.empty();
+                })
+                .thenAccept(done);
+    }
+}
