@@ -30,6 +30,8 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
     public static final String NO_ARCHIVE = "true";
 
+    private static final String DIRECTORY = "backup";
+
     public static Optional<BackupSettings> of(Map<String, Object> postgresql) {
         Map<String, Object> section = new DynamicConfig(postgresql).section(KEY);
         String id = String.valueOf(section.get("id"));
@@ -69,16 +71,24 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     }
 
     public static Path directory(PgConfig config) {
-        return config.directories().stateDir().resolve("backup");
+        return config.directories().stateDir().resolve(DIRECTORY);
     }
 
     public Path file(PgConfig config) {
-        return directory(config).resolve(id + ".conf");
+        return file(config.directories().stateDir());
+    }
+
+    private Path file(Path stateDir) {
+        return stateDir.resolve(DIRECTORY).resolve(id + ".conf");
     }
 
     /** Returns the beginning of a command line of pgBackRest. */
     public List<String> program(PgConfig config) {
-        return List.of("pgbackrest", "--config=" + file(config), "--stanza=" + config.scope());
+        return program(config.directories().stateDir(), config.scope());
+    }
+
+    public List<String> program(Path stateDir, String scope) {
+        return List.of("pgbackrest", "--config=" + file(stateDir), "--stanza=" + scope);
     }
 
     /** Returns an archive_command or restore_command with these arguments. */

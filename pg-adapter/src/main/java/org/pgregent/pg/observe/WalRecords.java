@@ -52,7 +52,7 @@ public final class WalRecords {
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
     /** Matches the type, the length, the position and the description of a record. */
-    private static final Pattern RECORD = Pattern.compile(
+    public static final Pattern RECORD = Pattern.compile(
             "rmgr: (\\w+) +len \\(rec/tot\\): *\\d+/ *(\\d{1,10}), tx: *\\d+, lsn: (\\p{XDigit}{1,8}/\\p{XDigit}{1,8}), prev [^,]*, desc: (.*)");
 
     /** A PREPARE record begins with a name that the client has chosen, so its time is not used. */
@@ -373,7 +373,7 @@ public final class WalRecords {
     }
 
     /** Computes the aligned end of a record, allowing for the headers of the WAL pages that it crosses. */
-    static Lsn end(Lsn start, long length, long pageSize, long segmentSize) {
+    public static Lsn end(Lsn start, long length, long pageSize, long segmentSize) {
         long position = start.bytes();
         long left = length;
         while (true) {

@@ -26,7 +26,7 @@ public final class SkippedTimelines {
     private static final Logger LOG = LoggerFactory.getLogger(SkippedTimelines.class);
 
     /** A dummy history that branches off at the very start of timeline 1, so that no server can follow it. */
-    private static final String CONTENT = "1\t0/1\tnumber not used\n";
+    public static final String CONTENT = "1\t0/1\tnumber not used\n";
 
     private static final String HISTORIES = "[0-9A-F]*.history";
 
