@@ -44,8 +44,9 @@ final class Channel implements AutoCloseable {
      * The conditions that the joining machine must check. It replies with its {@link Resources}.
      *
      * @param pooler that section of the dynamic configuration
+     * @param recoveries the runs of {@code regent recover} that have led to the inviter's quorum, as JSON
      */
-    record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler) {}
+    record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler, String recoveries) {}
 
     /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
     record Install(ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {

@@ -21,8 +21,10 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.core.cluster.RecoveryJson;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
@@ -104,6 +106,7 @@ final class Invitation implements AutoCloseable {
     private final List<Guest> guests = new ArrayList<>();
     private final Map<Node, Resources> resources = new HashMap<>();
     private DynamicConfig running = new DynamicConfig(Map.of());
+    private List<QuorumRecovery> recoveries = List.of();
     private String progress = "";
 
     Invitation(String address, Options options, Authority ca, ClusterSettings settings)
@@ -176,7 +179,10 @@ final class Invitation implements AutoCloseable {
             nodes().forEach(other -> mustReach.addAll(other.endpoints()));
             guest.channel()
                     .send(new Channel.Offer(
-                            settings.postgresVersion(), mustReach, running.section(PoolerSettings.KEY)));
+                            settings.postgresVersion(),
+                            mustReach,
+                            running.section(PoolerSettings.KEY),
+                            RecoveryJson.text(recoveries)));
             Resources offered = guest.channel().receive(Resources.class);
             if (!guest.node().witness()) {
                 requireFit(offered, guest.node());
@@ -214,6 +220,11 @@ final class Invitation implements AutoCloseable {
             }
         }
         return nodes();
+    }
+
+    /** Passes the cluster's recoveries on, so that the new node also recognizes the machines that they removed. */
+    void passOn(List<QuorumRecovery> history) {
+        recoveries = history;
     }
 
     /** Admits only machines that can run this configuration. */

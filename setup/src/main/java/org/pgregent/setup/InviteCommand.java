@@ -10,6 +10,7 @@ import java.util.stream.Stream;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
@@ -40,6 +41,12 @@ public final class InviteCommand extends SetupCommand {
             throw new SetupException(
                     "a witness does not have the database passwords: run 'regent invite' on another node");
         }
+        RecoveryRecords records = RecoveryRecords.of(config);
+        Optional<RecoveryNotice> removal = records.removal(text(config, "zookeeper.embedded.secret"));
+        if (removal.isPresent()) {
+            throw new SetupException("'regent recover' has removed this node: run this command on "
+                    + removal.get().survivor());
+        }
         ClusterSettings settings = settings(config);
         HostPort own = HostPort.parse(text(config, "postgresql.connect_address"), 5432);
         // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
@@ -58,6 +65,7 @@ public final class InviteCommand extends SetupCommand {
                         .cluster(Optional.empty(), Optional.empty())
                         .config()
                         .ifPresent(shared -> invitation.requireFitFor(new DynamicConfig(shared.document())));
+                invitation.passOn(records.history());
                 Node node = invitation
                         .gather(1, endpoints, candidate -> {
                             if (!isListed(candidate, before)

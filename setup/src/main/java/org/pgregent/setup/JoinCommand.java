@@ -6,6 +6,8 @@ import java.security.KeyPair;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.cluster.RecoveryJson;
+import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.ctl.client.CtlException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -19,6 +21,9 @@ import picocli.CommandLine.Parameters;
             "",
             "The command checks the ports and the PostgreSQL version, writes the configuration to /etc/pgregent and starts the"
                     + " service pgregent. If a check fails, nothing is changed, and the same token can be used again.",
+            "",
+            "A machine that 'regent recover' has removed is erased first, after you have typed the cluster's name."
+                    + " --yes does not answer that question.",
             ""
         },
         footer = {
@@ -47,7 +52,8 @@ public final class JoinCommand extends SetupCommand {
     @Override
     void run() throws IOException, GeneralSecurityException, ConfigException, CtlException, InterruptedException {
         Token token = Token.parse((given.isPresent() ? given.get() : readToken()).strip());
-        Machine machine = new Machine(local, configDir, witness, token.inviter().host());
+        Optional<FormerNode> former = FormerNode.stopped(configDir);
+        Machine machine = new Machine(local, configDir, witness, token.inviter().host(), former);
         Node node = machine.node();
         machine.confirmDisablingDebianServer(
                 "a new node starts empty, so stop and disable that server, or use another --port");
@@ -62,12 +68,27 @@ public final class JoinCommand extends SetupCommand {
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
                 PoolerChoice.requireFit(node, List.of(node.address()), offer.pooler());
+                List<QuorumRecovery> recoveries = RecoveryJson.parseHistory(offer.recoveries())
+                        .orElseThrow(() -> new SetupException(
+                                "the offer is invalid: install the same version of pgregent on all machines"));
+                if (former.isPresent()) {
+                    former.get().confirm(recoveries);
+                }
                 channel.send(Resources.of(layout));
 
-                machine.install(NodeFiles.of(node, keys.getPrivate(), channel.await(Channel.Install.class), layout));
+                Channel.Install install = channel.await(Channel.Install.class);
+                if (former.isPresent()) {
+                    former.get().requireStopped();
+                    outcome = "The former node on this machine is erased, or partly so; join again";
+                    former.get().erase();
+                }
+                machine.install(NodeFiles.of(node, keys.getPrivate(), install, layout));
                 channel.send(new Channel.Ready());
 
                 channel.await(Channel.Start.class);
+                if (!recoveries.isEmpty()) {
+                    new RecoveryRecords(layout.quorum()).save(recoveries);
+                }
                 outcome = "This node keeps its configuration; see 'regentctl list'";
                 machine.start(() -> {});
                 channel.send(new Channel.Ready());

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +13,8 @@ import java.util.TreeMap;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
+import org.pgregent.pg.backup.LocalWal;
+import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.VersionedBinDir;
 
 /** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
@@ -67,6 +70,23 @@ final class LocalServer {
 
     boolean isStandby() {
         return Files.exists(Path.of(dataDir, "standby.signal"));
+    }
+
+    /** Stops a server that its agent has left running. Immediate mode writes no WAL, and archives none. */
+    void stop() throws IOException, InterruptedException {
+        List<String> command = List.of(Path.of(binDir, "pg_ctl").toString(), "stop", "-m", "immediate", "-D", dataDir);
+        AsUser.Result result = SetupCommand.postgres().run(command, new byte[0]);
+        if (isRunning()) {
+            throw new SetupException(
+                    "PostgreSQL is still running (" + result.output().strip() + "): stop it, and repeat this command");
+        }
+    }
+
+    LocalWal wal() throws IOException, InterruptedException {
+        List<String> asOwner = new ArrayList<>(List.of("env", "-C", "/"));
+        asOwner.addAll(SetupCommand.postgres().prefix(List.of()));
+        Optional<Path> bin = binDir.isEmpty() ? Optional.empty() : Optional.of(Path.of(binDir));
+        return new LocalWal(asOwner, new Programs(bin, Map.of()), Path.of(dataDir));
     }
 
     /** Returns the command that starts the server in the role that it had. */

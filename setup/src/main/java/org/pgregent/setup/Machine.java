@@ -84,16 +84,26 @@ final class Machine {
     private final Optional<DebianServer> debian;
     private final List<ServerSocket> reserved = new ArrayList<>();
     private final List<Path> uncommitted = new ArrayList<>();
+    private final List<Path> toBeErased;
     private boolean exiting;
 
     /** Checks the machine. Its default address is that of the interface with the route to {@code other}. */
     Machine(Options options, Path configDir, boolean witness, String other)
             throws IOException, ConfigException, InterruptedException {
+        this(options, configDir, witness, other, Optional.empty());
+    }
+
+    /** The checks tolerate the files of {@code former}, which the caller must erase before {@link #install}. */
+    Machine(Options options, Path configDir, boolean witness, String other, Optional<FormerNode> former)
+            throws IOException, ConfigException, InterruptedException {
         SetupCommand.requireRoot();
+        this.toBeErased = former.map(FormerNode::directories).orElse(List.of());
         this.options = options;
         this.configDir = configDir;
         requireService();
-        requireNoConfiguration();
+        if (former.isEmpty()) {
+            requireNoConfiguration();
+        }
         this.node = new Node(
                 options.name.isPresent()
                         ? options.name.get()
@@ -139,11 +149,14 @@ final class Machine {
                                 .filter(Files::exists))
                 .findFirst();
         if (existing.isPresent()) {
-            throw new SetupException(
-                    existing.get() + " exists, so this machine is already configured: see 'regentctl list'."
-                            + " To start again, run 'systemctl disable --now pgregent' and move the files in "
-                            + configDir + " away");
+            throw alreadyConfigured(existing.get());
         }
+    }
+
+    static SetupException alreadyConfigured(Path file) {
+        return new SetupException(file + " exists, so this machine is already configured: see 'regentctl list'."
+                + " To start again, run 'systemctl disable --now pgregent' and move the files in "
+                + file.getParent() + " away");
     }
 
     private static String addressTowards(String other) throws SetupException {
@@ -221,9 +234,9 @@ final class Machine {
         return layout;
     }
 
-    private static void requireEmpty(Path directory) throws SetupException {
+    private void requireEmpty(Path directory) throws SetupException {
         String[] entries = directory.toFile().list();
-        if (entries != null && entries.length > 0) {
+        if (entries != null && entries.length > 0 && !toBeErased.contains(directory)) {
             throw new SetupException(directory + " is not empty: move it away, or use another --base-dir");
         }
     }

@@ -7,11 +7,15 @@ import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -19,7 +23,14 @@ import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.source.ConfigSource;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.cluster.RecoveryProof;
 import org.pgregent.core.model.Evidence;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.QuorumRecovery;
+import org.pgregent.core.model.RecoveryNotice;
+import org.pgregent.core.model.SystemId;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
@@ -28,14 +39,19 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.pg.process.GenerationFile;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 
 @Command(
         name = "recover",
         description = {
             "Brings writes back on this machine after the majority of the machines is lost for good.",
             "",
-            "This node starts a quorum of its own, under a new secret, and becomes the primary. The command says which commits may be missing, and refuses"
-                    + " while another machine answers. If the others are only cut off, there will be two primaries. 'regent invite' then adds machines.",
+            "This node replays the archived WAL that it lacks, starts a quorum of its own under a new secret, and"
+                    + " becomes the primary. The command says with which commit the data ends, and refuses while"
+                    + " another machine answers. 'regent invite' then adds machines.",
+            "",
+            "A lost machine that returns stops as soon as it reaches this node's agent. If the others are only cut off,"
+                    + " there will be two primaries until then.",
             ""
         })
 public final class RecoverCommand extends SetupCommand {
@@ -43,27 +59,18 @@ public final class RecoverCommand extends SetupCommand {
     private static final Duration START_TIMEOUT = Duration.ofMinutes(10);
     private static final String STRICT = "synchronous_mode_strict";
 
-    private static final String LAST_COMMIT = """
-            SELECT CASE WHEN pg_is_in_recovery() THEN concat(greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()),
-                ', and the last commit that it has replayed is from ' || pg_last_xact_replay_timestamp()) ELSE pg_current_wal_lsn()::text END""";
+    private static final String SECRET = "zookeeper.embedded.secret";
+
+    @Option(
+            names = "--without-archive",
+            description = "Do not read the WAL archive, for example because a thief of the lost disks can write to it.")
+    private boolean withoutArchive;
 
     @Override
-    void run() throws IOException, ConfigException, CtlException, InterruptedException {
+    void run() throws IOException, ConfigException, CtlException, PostgresException, InterruptedException {
         ClientConfig config = config();
         String name = text(config, "name");
-        if (config.flag("regent.witness")
-                || Files.notExists(Path.of(text(config, "postgresql.data_dir"), "global/pg_control"))) {
-            throw new SetupException(
-                    name + " has no database: run this command on a node that has, or use 'regent init --from-backup'");
-        }
-        if (config.flag("tags.nofailover")
-                || config.text("tags.failover_priority")
-                        .filter(value -> value.matches("0|-.*"))
-                        .isPresent()) {
-            throw new SetupException(
-                    "the tags of " + name
-                            + " forbid its promotion: remove nofailover and failover_priority from its file, and repeat this command");
-        }
+        requirePromotable(config, name);
         ServerList servers = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
         ServerList.Server own = servers.find(name)
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE));
@@ -81,32 +88,36 @@ public final class RecoverCommand extends SetupCommand {
         others.remove(name);
         Map<Path, String> files = withNewSecret();
         requireAlone(config, others);
-        String work =
-                config.stateDir().orElseThrow().resolve(GenerationFile.WORK).toString();
-        boolean held = postgres()
-                        .run(List.of("grep", "-q", "\"HOLD\"", work), new byte[0])
-                        .code()
-                == 0;
+
+        Terminal terminal = Terminal.ofProcess();
+        RecoveryRecords records = RecoveryRecords.of(config);
+        List<QuorumRecovery> history = new ArrayList<>(records.history());
+        records.removal(text(config, SECRET))
+                .ifPresent(notice -> terminal.println(
+                        "The cluster was ALREADY RECOVERED on %s at %s. Go on only if that cluster is lost too."
+                                .formatted(notice.survivor(), notice.time())));
+        SurvivorData data = new SurvivorData(config, server, terminal);
+        SystemId system = data.system();
+        data.readOwnWal();
+        boolean held = onGenerationWork(config, "grep", "-q", "\"HOLD\"");
         if (held) {
-            System.out.println(
-                    "This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION, and has no commit since the upgrade.");
+            terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION,"
+                    + " and has no commit since the upgrade.");
+        } else {
+            data.readArchive(withoutArchive);
         }
-        confirm(config, server, evidence, others.keySet());
+        confirm(config, server, terminal, evidence, others.keySet());
         requireAlone(config, others);
 
         execute("setsid", "--wait", "systemctl", "stop", "pgregent");
-        Map<String, Object> dynamic = new TreeMap<>(server.dynamicConfiguration());
-        if (dynamic.keySet().removeAll(Set.of("pause", STRICT))) {
-            server.saveDynamicConfiguration(dynamic);
-        }
-        // The agent then undoes the upgrade, like one that was never committed.
-        if (held
-                && postgres()
-                                .run(List.of("sed", "-i", "s/\"HOLD\"/\"CONVERT\"/", work), new byte[0])
-                                .code()
-                        != 0) {
-            throw new SetupException("cannot change " + work + ": free some space, and repeat this command");
-        }
+        server.stop();
+        Timeline usedTimeline = data.install();
+        allowWrites(config, server, held);
+        // The notice goes first, because nobody can sign it once the former secret is gone.
+        RecoveryNotice notice = RecoveryProof.sign(
+                text(config, SECRET), new NodeName(name), Instant.now().truncatedTo(ChronoUnit.SECONDS));
+        history.add(new QuorumRecovery(notice, apiUrls(others, evidence), system, usedTimeline));
+        records.save(history);
         NodeRotation.eraseQuorum(config, Optional.empty());
         // The list goes last, so that an interruption never leaves a quorum of one with the former secret.
         for (Map.Entry<Path, String> file : files.entrySet()) {
@@ -116,14 +127,62 @@ public final class RecoverCommand extends SetupCommand {
                 configDir.resolve(ServerList.FILE), new ServerList(1, servers.highestId(), List.of(own)).text());
         execute("setsid", "--wait", "systemctl", "start", "pgregent");
         awaitPrimary(server);
-        System.out.println(
+        data.report();
+        terminal.println(
                 name + " is the primary, and has the only copy of the data. Add machines with 'sudo regent invite'.");
-        System.out.println(
-                "A lost machine must be erased before it joins again. If somebody else may have its disk, run 'sudo regent rotate'.");
+        terminal.println(
+                "Keep clients away from the lost machines: one that returns stops only when it reaches this agent."
+                        + " If somebody else may have its disk, run 'sudo regent rotate'.");
+    }
+
+    private static void requirePromotable(ClientConfig config, String name) throws SetupException {
+        if (config.flag("regent.witness")
+                || Files.notExists(Path.of(text(config, "postgresql.data_dir"), "global/pg_control"))) {
+            throw new SetupException(
+                    name + " has no database: run this command on a node that has, or use 'regent init --from-backup'");
+        }
+        if (config.flag("tags.nofailover")
+                || config.text("tags.failover_priority")
+                        .filter(value -> value.matches("0|-.*"))
+                        .isPresent()) {
+            throw new SetupException("the tags of " + name
+                    + " forbid its promotion: remove nofailover and failover_priority from its file,"
+                    + " and repeat this command");
+        }
+    }
+
+    /** Runs a program on the file with the node's part in an upgrade, and returns whether it has succeeded. */
+    private static boolean onGenerationWork(ClientConfig config, String... program)
+            throws IOException, InterruptedException {
+        List<String> command = new ArrayList<>(List.of(program));
+        command.add(config.stateDir().orElseThrow().resolve(GenerationFile.WORK).toString());
+        return postgres().run(command, new byte[0]).code() == 0;
+    }
+
+    private static void allowWrites(ClientConfig config, LocalServer server, boolean held)
+            throws IOException, InterruptedException {
+        Map<String, Object> dynamic = new TreeMap<>(server.dynamicConfiguration());
+        if (dynamic.keySet().removeAll(Set.of("pause", STRICT))) {
+            server.saveDynamicConfiguration(dynamic);
+        }
+        // The agent then undoes the upgrade, like one that was never committed.
+        if (held && !onGenerationWork(config, "sed", "-i", "s/\"HOLD\"/\"CONVERT\"/")) {
+            throw new SetupException("cannot change " + GenerationFile.WORK + " in "
+                    + config.stateDir().orElseThrow() + ": free some space, and repeat this command");
+        }
+    }
+
+    private static SortedMap<NodeName, String> apiUrls(Map<String, String> hosts, Evidence evidence) {
+        SortedMap<NodeName, String> urls = new TreeMap<>();
+        hosts.forEach((name, host) -> {
+            String usual = "https://" + HostPort.parse(host, Node.REST_PORT) + "/patroni";
+            urls.put(new NodeName(name), evidence.members().getOrDefault(name, usual));
+        });
+        return urls;
     }
 
     private Map<Path, String> withNewSecret() throws IOException, ConfigException {
-        Map<String, Object> secret = Map.of("zookeeper.embedded.secret", ClusterSettings.secret());
+        Map<String, Object> secret = Map.of(SECRET, ClusterSettings.secret());
         Map<Path, String> files = new TreeMap<>();
         for (Path file : ConfigSource.files(configDir)) {
             String before = Files.readString(file);
@@ -161,7 +220,7 @@ public final class RecoverCommand extends SetupCommand {
         }
     }
 
-    private static boolean answers(HostPort address) {
+    static boolean answers(HostPort address) {
         try (Socket socket = new Socket(Proxy.NO_PROXY)) {
             socket.connect(address.resolve(), (int) TIMEOUT.toMillis());
             return true;
@@ -170,18 +229,15 @@ public final class RecoverCommand extends SetupCommand {
         }
     }
 
-    private static void confirm(ClientConfig config, LocalServer server, Evidence evidence, Set<String> others)
+    private static void confirm(
+            ClientConfig config, LocalServer server, Terminal terminal, Evidence evidence, Set<String> others)
             throws IOException, CtlException, InterruptedException {
-        Terminal terminal = Terminal.ofProcess();
-        terminal.println(query(server, LAST_COMMIT)
-                .map(end -> "This node's WAL ends at " + end + ".")
-                .orElse("PostgreSQL does not answer on this node, so the end of its WAL is unknown."));
         evidence.floors()
                 .last()
-                .ifPresent(floor -> terminal.println("It has last heard of the primary at " + floor.written()
+                .ifPresent(floor -> terminal.println("This node has last heard of the primary at " + floor.written()
                         + " on timeline " + floor.timeline() + "."));
-        terminal.println(
-                "ALL LATER COMMITS WILL BE MISSING, even synchronous ones that another standby has confirmed. There are none if this node was the primary to the end.");
+        terminal.println("ALL COMMITS THAT ONLY THE LOST MACHINES HAVE WILL BE MISSING, even synchronous ones."
+                + " There are none if this node was the primary to the end.");
         if (!Collections.disjoint(server.dynamicConfiguration().keySet(), Set.of("pause", STRICT))) {
             terminal.println("Maintenance mode and " + STRICT
                     + " will be off, because either would keep one node from accepting writes.");
@@ -206,10 +262,16 @@ public final class RecoverCommand extends SetupCommand {
     private static void awaitPrimary(LocalServer server) throws IOException, InterruptedException {
         System.out.println(
                 "The agent waits until any lease of a former primary has expired. 'journalctl -fu pgregent' shows its log; Ctrl-C stops only this display.");
+        Optional<String> replayed = Optional.empty();
         for (long start = System.nanoTime();
                 !query(server, "SELECT pg_is_in_recovery()").equals(Optional.of("f"));
                 Thread.sleep(500)) {
-            if (System.nanoTime() - start > START_TIMEOUT.toNanos()) {
+            Optional<String> position = query(server, "SELECT pg_last_wal_replay_lsn()");
+            if (position.isPresent() && !position.equals(replayed)) {
+                // The replay of a long archive may take any time.
+                replayed = position;
+                start = System.nanoTime();
+            } else if (System.nanoTime() - start > START_TIMEOUT.toNanos()) {
                 throw new SetupException("this node is not the primary yet: 'regentctl health' says why");
             }
         }

@@ -37,7 +37,7 @@ public final class RecoveryWatch {
     private final Runnable waker;
     private final List<QuorumRecovery> history;
 
-    /** The REST API URLs by name. The evidence forgets a member that has become another cluster's primary; this does not. */
+    /** The REST API URLs by name. Unlike the evidence, this keeps a member that is another cluster's primary. */
     private final Map<String, String> members = new TreeMap<>();
 
     private final Set<String> pendingUrls = new TreeSet<>();
@@ -70,7 +70,7 @@ public final class RecoveryWatch {
         return new RecoveryView(checked, removedBy, history, returned);
     }
 
-    /** Returns the answer to other agents. A removed node passes the notice on, for those that cannot reach the survivor. */
+    /** Returns the answer to other agents. A removed node passes the notice on, in case the survivor is down. */
     public synchronized RecoveryReport report() {
         List<RecoveryNotice> notices = new ArrayList<>(ownNotices());
         RecoveryReport.State state = RecoveryReport.State.ACTIVE;

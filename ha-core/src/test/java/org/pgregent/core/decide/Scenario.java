@@ -87,7 +87,8 @@ import org.pgregent.core.stop.Purpose;
  *     guard=absent|idle|armed
  *     never-member               was never a member of this cluster
  *     upgraded                   was a member, with another system identifier
- *     removed                    'regent recover' on n3 has removed this node; recovery-unchecked: that is not known yet
+ *     removed                    'regent recover' on n3 has removed this node
+ *     recovery-unchecked         the members have not been queried for a recovery yet
  *     archived-tl=5              'regent recover' on this node has found that timeline in the archive
  *     copied, moved              was a member on another machine, or under another scope
  *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin

@@ -17,7 +17,7 @@ class RulesCommandTest {
 
         String text = out.toString(StandardCharsets.UTF_8);
         assertThat(text)
-                .startsWith("1. Fencing: stop a primary that may no longer accept writes\n   - the lease has expired");
+                .startsWith("1. Fencing: stop a primary that may no longer accept writes\n   - 'regent recover' has ");
         RuleBook.RULES.forEach(rule -> assertThat(text).contains("   - " + rule.sentence()));
         assertThat(text).contains("the standby with the most WAL acquires the leader key (not in pause)");
     }

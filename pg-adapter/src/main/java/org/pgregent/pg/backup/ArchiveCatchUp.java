@@ -170,7 +170,7 @@ public final class ArchiveCatchUp {
                 found.end(), found.lastRecord(), found.lastCommit().or(own::lastCommit));
     }
 
-    /** PostgreSQL looks for later timelines only up to the first number without a file, so the others get placeholders. */
+    /** PostgreSQL's search for later timelines ends at a missing file, so skipped numbers get placeholders. */
     private List<String> fetchHistories(Timeline own, WalHistory reached)
             throws PostgresException, InterruptedException {
         List<String> names = new ArrayList<>();

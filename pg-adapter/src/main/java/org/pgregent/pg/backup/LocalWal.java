@@ -36,7 +36,7 @@ import org.pgregent.pg.process.Programs;
  */
 public record LocalWal(List<String> asOwner, Programs programs, Path dataDir) {
 
-    /** Prints the last commit and the last record. pg_waldump always ends with an error, at the end of the valid WAL. */
+    /** Prints the last commit and the last record. pg_waldump reports an error at the end of the valid WAL. */
     private static final String SCAN = """
             TZ=UTC "$1" -p "$2" "$3" "$4" | awk '
                 /^rmgr: / { last = $0 }

@@ -147,7 +147,7 @@ class DisasterIT {
             lost.run(": >/run/agent.log; systemctl start pgregent");
         }
         for (Machine lost : List.of(n1, n2)) {
-            lost.await("cat /run/agent.log", "Primary .n3. is still alive");
+            lost.await("cat /run/agent.log", "stays stopped and keeps its data");
             assertThat(lost.run("cat /run/agent.log"))
                     .doesNotContain("starting primary", "starting as primary with", "promoted self");
         }

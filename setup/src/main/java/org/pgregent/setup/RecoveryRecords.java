@@ -1,0 +1,63 @@
+package org.pgregent.setup;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Function;
+import org.pgregent.config.ClientConfig;
+import org.pgregent.core.cluster.RecoveryJson;
+import org.pgregent.core.cluster.RecoveryProof;
+import org.pgregent.core.model.QuorumRecovery;
+import org.pgregent.core.model.RecoveryNotice;
+import org.pgregent.host.AsUser;
+
+/** The records of {@code regent recover} in a quorum's data directory, which only the user postgres touches. */
+record RecoveryRecords(Path directory) {
+
+    private static final String WRITE = """
+            umask 077 && mkdir -p "$1" && cd "$1" && cat >"$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .
+            """;
+
+    static RecoveryRecords of(ClientConfig config) throws SetupException {
+        return new RecoveryRecords(Path.of(SetupCommand.text(config, "zookeeper.embedded.data_dir")));
+    }
+
+    /** Returns the recoveries that have led to this quorum, oldest first. */
+    List<QuorumRecovery> history() throws IOException, InterruptedException {
+        return read(RecoveryJson.HISTORY_FILE, RecoveryJson::parseHistory).orElse(List.of());
+    }
+
+    /** Returns the recovery that has replaced the quorum with this secret, if the agent has learned of one. */
+    Optional<RecoveryNotice> removal(String quorumSecret) throws IOException, InterruptedException {
+        return read(RecoveryJson.REMOVAL_FILE, RecoveryJson::parseNotice)
+                .filter(notice -> RecoveryProof.isSignedWith(quorumSecret, notice));
+    }
+
+    void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
+        byte[] text = RecoveryJson.text(history).getBytes(StandardCharsets.UTF_8);
+        AsUser.Result result =
+                SetupCommand.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);
+        if (result.code() != 0) {
+            throw new SetupException("cannot write " + directory.resolve(RecoveryJson.HISTORY_FILE) + " ("
+                    + result.output().strip() + "): correct that, and repeat this command");
+        }
+    }
+
+    private <T> Optional<T> read(String name, Function<String, Optional<T>> parser)
+            throws IOException, InterruptedException {
+        Path file = directory.resolve(name);
+        if (Files.notExists(file)) {
+            return Optional.empty();
+        }
+        Optional<T> content = parser.apply(SetupCommand.postgres()
+                .run(List.of("cat", file.toString()), new byte[0])
+                .output());
+        if (content.isEmpty()) {
+            throw new SetupException(file + " is unreadable or damaged: give it to the user postgres, or delete it");
+        }
+        return content;
+    }
+}
