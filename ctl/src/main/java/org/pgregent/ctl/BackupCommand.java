@@ -20,6 +20,7 @@ import org.pgregent.ctl.rollout.RestartedServers;
 import org.pgregent.ctl.rollout.Rollout;
 import org.pgregent.pg.backup.BackupList;
 import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.WhenDiskFull;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -185,6 +186,11 @@ final class BackupCommand extends CtlCommand {
         terminal()
                 .println("Backups are enabled: one every day, and WAL at least every minute, kept for " + days
                         + " days. 'regentctl health' watches them.");
+        Map<String, Object> document =
+                cluster.config().map(Cluster.SharedConfig::document).orElse(Map.of());
+        terminal()
+                .println(WhenDiskFull.of(new DynamicConfig(document).section("postgresql"))
+                        .consequence());
     }
 
     /** Has every node try the repository, and returns those that need a restart. */

@@ -20,6 +20,7 @@ import org.pgregent.core.model.TaskView.Divergence;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Postgres;
+import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.pg.backup.BackupClone;
@@ -253,6 +254,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         process.log().truncateIfLarge();
         PostgresView view = observer.observe(server.applied(), catchUpPending, Deadline.in(timeout));
         crashRecovery.recordRole(name, view);
+        server.limitRestoreCommand(view);
         if (view.isPrimary()) {
             view.postmasterId().ifPresent(promotion::markCompleted);
         }
@@ -509,7 +511,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (!dataDirectory.isHalfRewound()) {
             // Run crash recovery first: pg_rewind does so itself only in version 13 and later, and never for a standby.
             recoverCrashWithAnyConfiguration(settings, deadline);
-            rewind.archive(deadline);
+            rewind.archive(settings, deadline);
         }
         rewind.toStandbyOf(settings, leader, deadline);
     }

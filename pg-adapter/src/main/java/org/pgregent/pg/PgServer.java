@@ -7,6 +7,7 @@ import java.util.Optional;
 import java.util.SortedMap;
 import org.pgregent.core.model.Callback;
 import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.Postgres.StopMode;
@@ -29,6 +30,7 @@ import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ProcFs;
+import org.pgregent.pg.process.RestoreTimeout;
 import org.pgregent.pg.replication.SkippedTimelines;
 import org.pgregent.pg.sql.ConfigChanges;
 import org.slf4j.Logger;
@@ -56,6 +58,7 @@ final class PgServer {
     private final MarkerFile clientsHeld;
     private final ReadinessWaiter readiness;
     private final StartParameters startParameters;
+    private final RestoreTimeout restoreTimeout;
     private volatile Optional<PostgresSettings> applied = Optional.empty();
     private volatile Role writtenFor = Role.REPLICA;
     /** Whether the local configuration has changed since PostgreSQL's configuration files were written. */
@@ -85,6 +88,7 @@ final class PgServer {
         this.clientsHeld = new MarkerFile(config.directories().stateDir().resolve("clients-held"), config.dataDir());
         this.readiness = new ReadinessWaiter(config, process, probe);
         this.startParameters = new StartParameters(controlData);
+        this.restoreTimeout = new RestoreTimeout(config.dataDir(), process);
     }
 
     Observer.Applied applied() {
@@ -99,6 +103,16 @@ final class PgServer {
                 files.synchronousCommit(),
                 clientsHeld.isSet(),
                 settings.filter(PostgresSettings::isStrict).isPresent());
+    }
+
+    /** Makes a restore_command fail that has exceeded its time. It does not block. */
+    void limitRestoreCommand(PostgresView view) {
+        boolean watched = !view.isPrimary()
+                && !view.isStreaming()
+                && RestoreTimeout.isWrapped(files.value("restore_command").orElse(""));
+        // A restarted agent applies no settings to a server that is still starting, so the default counts until then.
+        PostgresSettings settings = applied.orElse(PostgresSettings.NONE);
+        restoreTimeout.enforce(view, watched ? RestoreTimeout.of(settings) : Optional.empty());
     }
 
     /** Notes a change of the local configuration, so that PostgreSQL's files count as outdated until rewritten. */

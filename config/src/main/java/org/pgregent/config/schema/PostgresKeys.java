@@ -191,6 +191,10 @@ public final class PostgresKeys {
                         Key.of(
                                 NumberKey.PG_CTL_TIMEOUT,
                                 "seconds to wait for a standby to start; the startup is not aborted after this timeout"),
+                        Key.of(
+                                NumberKey.RESTORE_COMMAND_TIMEOUT,
+                                "seconds after which a standby stops waiting for restore_command, and streams or is"
+                                        + " promoted without it; 0 waits forever, as a standby cluster does"),
                         Key.of(FlagKey.USE_PG_REWIND, "use pg_rewind to rejoin a former primary as a standby"),
                         Key.of(FlagKey.REMOVE_ON_REWIND_FAILURE, "reinitialize the data directory if pg_rewind fails"),
                         Key.of(

@@ -34,6 +34,9 @@ public final class BackupRecords {
     private static final String GENERATION = "generation";
     public static final String GAP = "gap_at";
 
+    /** When a primary last made a {@link #GAP} on purpose, to keep its disk from filling. */
+    static final String DISCARDED = "discarded_at";
+
     /** When the latest backup was taken, with whichever tool. */
     public static final String BACKUP = "backup_at";
 
@@ -93,6 +96,11 @@ public final class BackupRecords {
         return get(SUSPECTED) >= get(DRILL_PASSED) ? time(SUSPECTED) : Optional.empty();
     }
 
+    /** Whether WAL has been discarded since the latest backup. */
+    boolean hasDiscardedWal() {
+        return hasGap() && get(DISCARDED) > 0 && get(DISCARDED) >= get(BACKUP);
+    }
+
     Map<String, Long> all() {
         return new TreeMap<>(values);
     }
@@ -100,7 +108,7 @@ public final class BackupRecords {
     /** A time in the future comes from a wrong clock, and would hide all later events. */
     void learnFrom(ClusterView cluster, Instant now) {
         for (MemberView member : cluster.members()) {
-            Stream.of(GAP, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)
+            Stream.of(GAP, DISCARDED, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)
                     .forEach(name -> of(member, name)
                             .filter(time -> time <= now.getEpochSecond())
                             .ifPresent(time -> values.merge(name, time, Math::max)));
@@ -115,7 +123,7 @@ public final class BackupRecords {
                 : Optional.empty();
     }
 
-    void save() throws IOException {
+    synchronized void save() throws IOException {
         if (!values.isEmpty() || Files.exists(file)) {
             AtomicFiles.write(file, values + "\n", AtomicFiles.PRIVATE_FILE);
         }

@@ -55,7 +55,7 @@ public final class Backups implements AutoCloseable {
     private final Job backup = new Job();
     private final BackupWriter writer = new BackupWriter();
 
-    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(2, work -> {
+    private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(3, work -> {
         Thread thread = new Thread(work, "backups");
         thread.setDaemon(true);
         return thread;
@@ -76,7 +76,7 @@ public final class Backups implements AutoCloseable {
         this.connections = connections;
         this.members = members;
         this.records = new BackupRecords(files.config().directories().stateDir().resolve("backup-records"));
-        this.archive = new ArchiveKeeper(files::config, connections, records);
+        this.archive = new ArchiveKeeper(files::config, sql, connections, records);
         this.restores = new RestoreJobs(files, programs, records, members, this::cluster);
     }
 
@@ -93,6 +93,7 @@ public final class Backups implements AutoCloseable {
         now.cluster().generation().ifPresent(records::enter);
         if (first) {
             repeat(archive::check);
+            repeat(archive::archiveLate);
             repeat(this::schedule);
         }
         // pgBackRest's locks are per machine, so the next leader could start a second backup.
@@ -129,6 +130,7 @@ public final class Backups implements AutoCloseable {
                 listingError.or(this::backupFailure),
                 backup.isRunning() || listed.isEmpty(),
                 records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
+                records.hasDiscardedWal(),
                 archive.unconfirmed(),
                 defects,
                 records.time(BackupRecords.DRILL_PASSED),

@@ -21,6 +21,7 @@ import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
 import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.RestoreTimeout;
 
 /**
  * The server's configuration files and command line, as computed from the cluster and local settings. Does no I/O.
@@ -88,6 +89,10 @@ public record ConfigPlan(
         absolute(parameters, config, "ident_file", "pg_ident.conf");
         Map<String, String> recovery =
                 role.standby() ? recovery(settings, config, role, major, warnings::add) : Map.of();
+        if (role.standby() && RestoreTimeout.of(settings).isPresent()) {
+            recovery.computeIfPresent("restore_command", (name, command) -> RestoreTimeout.wrap(command));
+            parameters.computeIfPresent("restore_command", (name, command) -> RestoreTimeout.wrap(command));
+        }
         if (role.standby() && role.upstream().isPresent()) {
             recovery.computeIfPresent(
                     "primary_conninfo", (name, plain) -> ConnInfo.withTimeouts(plain, parameters.keySet()));

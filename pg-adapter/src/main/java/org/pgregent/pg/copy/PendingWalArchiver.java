@@ -13,7 +13,9 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.process.ArchiveCommand;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
@@ -27,7 +29,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Runs archive_command for the WAL files that a stopped server has not archived yet. They would be lost once the node
- * is rewound or becomes a standby. A broken archive delays the node by some minutes but does not block it.
+ * is rewound or becomes a standby. Commits may be waiting for this node, so if the archive makes no progress, the files
+ * are set aside for later.
  */
 final class PendingWalArchiver {
 
@@ -38,39 +41,58 @@ final class PendingWalArchiver {
             Pattern.compile("([0-9A-F]{8}\\.history|[0-9A-F]{24}(?:\\.partial|\\.[0-9A-F]{8}\\.backup)?)\\.ready");
 
     private static final int ROUNDS = 3;
-    private static final Duration NO_PROGRESS_TIMEOUT = Duration.ofMinutes(10);
+
+    /** An unknown command is not killed sooner, because it could leave half a file in the archive. */
+    private static final Duration NO_PROGRESS_TIMEOUT = Duration.ofSeconds(10);
+
+    /** The time for all files with pgBackRest, which can be killed at any moment. */
+    private static final Duration OWN_BACKUPS_TIMEOUT = Duration.ofSeconds(3);
 
     private static final int FAILURES_IN_A_ROW = 3;
     private static final int MAX_LOGGED_FILES = 20;
-
-    /** The archive_command timeout for one file, enough for 1 GB. When it expires, the other files are skipped. */
-    private static final Duration FILE_TIMEOUT = Duration.ofMinutes(5);
 
     private static final Duration FORMER_PRIMARY_TIMEOUT = Duration.ofMinutes(1);
 
     private final Programs programs;
     private final Path dataDir;
     private final Path conf;
+    private final Keeper keeper;
 
-    PendingWalArchiver(Programs programs, Path dataDir, Path conf) {
+    /** Keeps copies of files in pg_wal until they can be archived. */
+    interface Keeper {
+        /** Returns the files of which it has a durable copy. */
+        List<String> keep(List<String> files) throws PostgresException, InterruptedException;
+    }
+
+    /** For how long archive_command is tried in all, and without a success. */
+    private record Patience(Duration total, Duration withoutProgress) {
+        static Patience of(PostgresSettings settings, Deadline deadline) {
+            boolean ownBackups = BackupSettings.of(settings.dynamic()).isPresent();
+            return new Patience(ownBackups ? OWN_BACKUPS_TIMEOUT : deadline.left(), NO_PROGRESS_TIMEOUT);
+        }
+    }
+
+    PendingWalArchiver(Programs programs, Path dataDir, Path conf, Keeper keeper) {
+        this.keeper = keeper;
         this.programs = programs;
         this.dataDir = dataDir;
         this.conf = conf;
     }
 
     /** Archives the pending WAL before it is removed. Failures are logged, not thrown. */
-    void archive(Deadline deadline) throws InterruptedException {
-        archive(false, deadline);
+    void archive(PostgresSettings settings, Deadline deadline) throws InterruptedException {
+        archive(false, Patience.of(settings, deadline), deadline);
     }
 
     /**
      * Archives the WAL files that a former primary could not archive before it was stopped, and would delete as a
      * standby. The timeout is short, because the node cannot take part in a leader election meanwhile.
      */
-    void archiveOfFormerPrimary(ControlData controlData) throws PostgresException, InterruptedException {
+    void archiveOfFormerPrimary(PostgresSettings settings, ControlData controlData)
+            throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(FORMER_PRIMARY_TIMEOUT);
         if (controlData.read(deadline).wasPrimary() && Files.notExists(dataDir.resolve("backup_label"))) {
-            archive(true, deadline);
+            archive(true, Patience.of(settings, deadline), deadline);
         }
     }
 
@@ -94,10 +116,10 @@ final class PendingWalArchiver {
                 throw new PostgresException("cannot mark " + segment + " for archiving: " + DataDirectory.reason(e), e);
             }
         }
-        archive(false, deadline);
+        archive(false, new Patience(FORMER_PRIMARY_TIMEOUT, FORMER_PRIMARY_TIMEOUT), deadline);
     }
 
-    private void archive(boolean becomesStandby, Deadline deadline) throws InterruptedException {
+    private void archive(boolean becomesStandby, Patience patience, Deadline deadline) throws InterruptedException {
         List<String> missing = new ArrayList<>();
         String lastError;
         try {
@@ -109,7 +131,13 @@ final class PendingWalArchiver {
             }
             int count = missing.size();
             LOG.info("Archiving {} WAL file(s) that PostgreSQL did not archive before it stopped", count);
-            lastError = archive(missing, command(deadline), deadline);
+            String command = command(deadline);
+            try {
+                lastError = archive(missing, command, patience.withoutProgress(), deadline.atMost(patience.total()));
+            } catch (PostgresException e) {
+                lastError = String.valueOf(e.getMessage());
+            }
+            setAside(missing, lastError);
         } catch (PostgresException e) {
             lastError = e.getMessage();
         }
@@ -122,6 +150,18 @@ final class PendingWalArchiver {
                     missing.size() > MAX_LOGGED_FILES ? ", … " + missing.get(missing.size() - 1) : "",
                     missing.size(),
                     lastError);
+        }
+    }
+
+    /** Drops each file from {@code missing} that is kept for later. */
+    private void setAside(List<String> missing, String lastError) throws PostgresException, InterruptedException {
+        List<String> kept = missing.isEmpty() ? List.of() : keeper.keep(List.copyOf(missing));
+        for (String file : kept) {
+            missing.remove(file);
+            markDone(file);
+        }
+        if (!kept.isEmpty()) {
+            LOG.warn("Keeping {} WAL files that could not be archived, to try again later. {}", kept.size(), lastError);
         }
     }
 
@@ -177,10 +217,10 @@ final class PendingWalArchiver {
     }
 
     /** Archives the files in {@code missing}, dropping each archived one from the list. Returns the last error. */
-    private String archive(List<String> missing, String command, Deadline deadline)
+    private String archive(List<String> missing, String command, Duration withoutProgress, Deadline deadline)
             throws PostgresException, InterruptedException {
         String lastError = "Archiving timed out";
-        Deadline progressDeadline = deadline.atMost(NO_PROGRESS_TIMEOUT);
+        Deadline progressDeadline = deadline.atMost(withoutProgress);
         for (int round = 0; round < ROUNDS && !missing.isEmpty(); round++) {
             if (round > 0) {
                 deadline.pause(Duration.ofSeconds(1));
@@ -189,13 +229,12 @@ final class PendingWalArchiver {
             for (Iterator<String> files = missing.iterator();
                     files.hasNext() && failures < FAILURES_IN_A_ROW && !progressDeadline.hasPassed(); ) {
                 String file = files.next();
-                Commands.Result result =
-                        ArchiveCommand.run(command, dataDir, file, "pg_wal/" + file, deadline.atMost(FILE_TIMEOUT));
+                Commands.Result result = ArchiveCommand.run(command, dataDir, file, "pg_wal/" + file, progressDeadline);
                 if (result.isSuccess()) {
                     files.remove();
                     markDone(file);
                     failures = 0;
-                    progressDeadline = deadline.atMost(NO_PROGRESS_TIMEOUT);
+                    progressDeadline = deadline.atMost(withoutProgress);
                 } else {
                     lastError = "archive_command failed for " + file + " with exit code " + result.exitCode() + ": "
                             + result.outputTail();

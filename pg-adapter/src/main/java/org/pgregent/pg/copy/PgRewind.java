@@ -20,6 +20,7 @@ import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.backup.WalSpool;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
@@ -80,7 +81,9 @@ public final class PgRewind {
         this.files = files;
         this.passwords = passwords;
         this.connections = connections;
-        this.walArchiver = new PendingWalArchiver(programs, config.dataDir(), files.conf());
+        this.walArchiver =
+                new PendingWalArchiver(programs, config.dataDir(), files.conf(), names -> new WalSpool(config)
+                        .keep(names, new ControlData(programs, config.dataDir())));
     }
 
     /** Runs pg_rewind on the stopped server, then restores the configuration files that pg_rewind overwrote. */
@@ -185,8 +188,8 @@ public final class PgRewind {
      * Archives pending WAL before {@link #run}, with the settings of the server that wrote it. Do not call this after
      * an interrupted rewind: the WAL may then be incomplete or come from either node.
      */
-    public void archive(Deadline deadline) throws InterruptedException {
-        walArchiver.archive(deadline);
+    public void archive(PostgresSettings settings, Deadline deadline) throws InterruptedException {
+        walArchiver.archive(settings, deadline);
     }
 
     /** Archives a former primary's pending WAL, which it would lose when it follows the leader without a rewind. */
@@ -197,7 +200,7 @@ public final class PgRewind {
             files.makeStandby();
             walArchiver.archiveOfDemotedPrimary(controlData);
         } else if (role.upstream().isPresent()) {
-            walArchiver.archiveOfFormerPrimary(controlData);
+            walArchiver.archiveOfFormerPrimary(settings, controlData);
         }
     }
 

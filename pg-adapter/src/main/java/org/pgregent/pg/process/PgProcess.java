@@ -30,6 +30,7 @@ public final class PgProcess implements AutoCloseable {
     private static final Duration REAP_TIMEOUT = Duration.ofSeconds(3);
 
     private static final Duration COLLECTOR_TIMEOUT = Duration.ofSeconds(1);
+    private static final Duration ARCHIVE_CHECK_INTERVAL = Duration.ofMillis(500);
     private static final Duration SENDER_CHECK_INTERVAL = Duration.ofSeconds(5);
     private static final Duration STOPPED_MAX_AGE = Duration.ofSeconds(1);
 
@@ -300,25 +301,36 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
-    private static void awaitFastShutdown(ProcFs.Stat postmaster, Deadline deadline)
+    private void awaitFastShutdown(ProcFs.Stat postmaster, Deadline deadline)
             throws PostgresException, InterruptedException {
-        Map<ProcessHandle, String> before = Map.of();
-        while (!awaitExit(postmaster, deadline.atMost(SENDER_CHECK_INTERVAL))) {
+        ShutdownArchiving archiving = new ShutdownArchiving(postmaster.pid(), new ControlData(programs, dataDir));
+        Map<ProcessHandle, String> titles = Map.of();
+        Deadline senderCheck = Deadline.in(SENDER_CHECK_INTERVAL);
+        while (!awaitExit(postmaster, deadline.atMost(ARCHIVE_CHECK_INTERVAL))) {
             if (deadline.hasPassed()) {
                 throw new PostgresException("PostgreSQL did not complete its fast shutdown in time");
             }
-            Map<ProcessHandle, String> titles = ProcessHandle.of(postmaster.pid()).stream()
-                    .flatMap(ProcessHandle::children)
-                    .collect(Collectors.toMap(child -> child, child -> ProcFs.title(child.pid())));
-            for (ProcessHandle sender : StalledSenders.among(before, titles)) {
-                LOG.warn(
-                        "Terminating process {}, because its client holds up the shutdown: {}",
-                        sender.pid(),
-                        titles.get(sender));
-                sender.destroy();
+            archiving.limit(deadline);
+            if (senderCheck.hasPassed()) {
+                titles = terminateStalledSenders(postmaster, titles);
+                senderCheck = Deadline.in(SENDER_CHECK_INTERVAL);
             }
-            before = titles;
         }
+    }
+
+    /** Returns the present process titles, with which the next call compares. */
+    private static Map<ProcessHandle, String> terminateStalledSenders(
+            ProcFs.Stat postmaster, Map<ProcessHandle, String> before) {
+        Map<ProcessHandle, String> titles = AuxiliaryProcess.childrenOf(postmaster.pid()).stream()
+                .collect(Collectors.toMap(child -> child, child -> ProcFs.title(child.pid())));
+        for (ProcessHandle sender : StalledSenders.among(before, titles)) {
+            LOG.warn(
+                    "Terminating process {}, because its client holds up the shutdown: {}",
+                    sender.pid(),
+                    titles.get(sender));
+            sender.destroy();
+        }
+        return titles;
     }
 
     /** Requests an immediate shutdown with SIGQUIT. A failure is only logged, because the caller sends SIGKILL next. */

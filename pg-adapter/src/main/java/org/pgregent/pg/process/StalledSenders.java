@@ -34,6 +34,10 @@ final class StalledSenders {
                 .toList();
     }
 
+    static boolean isSender(String title) {
+        return SENDER.matcher(title).matches();
+    }
+
     private static Optional<Lsn> position(String title) {
         Matcher position = POSITION.matcher(title);
         return SENDER.matcher(title).matches() && position.find()

@@ -18,6 +18,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
@@ -71,8 +72,12 @@ class PendingWalArchiverTest {
         Path postgres = tempDir.resolve("postgres");
         Files.writeString(postgres, "#!/bin/sh\nfor name; do :; done\ncat '" + tempDir + "'/$name\n");
         Files.setPosixFilePermissions(postgres, PosixFilePermissions.fromString("rwx------"));
-        new PendingWalArchiver(new Programs(Optional.of(tempDir), Map.of()), data, data.resolve("postgresql.conf"))
-                .archive(Deadline.in(timeout));
+        new PendingWalArchiver(
+                        new Programs(Optional.of(tempDir), Map.of()),
+                        data,
+                        data.resolve("postgresql.conf"),
+                        noRoom -> List.of())
+                .archive(PostgresSettings.NONE, Deadline.in(timeout));
     }
 
     private List<String> status() throws Exception {

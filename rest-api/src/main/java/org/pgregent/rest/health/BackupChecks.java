@@ -28,8 +28,15 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
 
     List<Finding> findings() {
         List<Finding> findings = new ArrayList<>();
+        if (archives && status.discarded()) {
+            findings.add(new Finding(
+                    Check.ARCHIVE,
+                    true,
+                    "Unarchived WAL was discarded before it filled the disk, so no restore reaches the latest commits",
+                    "Repair the repository, and run 'regentctl backup now'"));
+        }
         status.gap()
-                .filter(any -> archives)
+                .filter(any -> archives && !status.discarded())
                 .ifPresent(time -> findings.add(warning(
                         Check.ARCHIVE,
                         "The WAL archive got a gap " + ago(time) + ", which no recovery can cross",

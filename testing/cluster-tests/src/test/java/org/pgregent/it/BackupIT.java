@@ -100,6 +100,51 @@ class BackupIT {
     }
 
     @Test
+    void withARepositoryThatIsEnabledLateAndThenHangs() throws Exception {
+        Machine n1 = cluster.node(1);
+        Machine n2 = cluster.node(2);
+        n2.run("""
+        systemctl stop pgregent; cd /var/lib/postgresql/15/ha; mv pg_wal /tmp; mkdir pg_wal
+        mount -t tmpfs -o size=512m none pg_wal; cp -a /tmp/pg_wal .; rm -r /tmp/pg_wal
+        cd /; systemctl start pgregent""");
+        n1.awaitStandbys();
+        n1.run("regentctl edit-config --force -p wal_keep_size=16MB -s postgresql.backup.drill_days=0");
+        n1.await("regentctl switchover --force --candidate n2", "Successfully");
+        n2.awaitStandbys();
+        n2.sql("CREATE TABLE orders (id serial)");
+        String enabled = n2.run("regentctl backup enable --repo /var/lib/pgbackrest");
+        n1.run(": >/run/agent.log; regentctl reinit n1 --force");
+        n1.await("cat /run/agent.log", "created using");
+        String clone = n1.run("grep -E 'created using|instead of' /run/agent.log");
+        n2.awaitStandbys();
+
+        n2.run("""
+        cp /usr/bin/pgbackrest /usr/bin/pgbackrest.real; rm /usr/bin/pgbackrest; touch /run/hang
+        printf '#!/bin/sh\\nwhile [ -e /run/hang ]; do sleep 1; done\\nexec pgbackrest.real "$@"' |
+            install /dev/stdin /usr/bin/pgbackrest""");
+        for (int segments = 0; segments < 40; segments += 2) {
+            write(n2, 2);
+            // The test must not outrun the agent on a busy machine. The disk has room for 32 segments.
+            n2.awaitTrue(
+                    "count(*) < 28 FROM pg_ls_waldir() WHERE size > 1e6 AND name <= pg_walfile_name(pg_current_wal_lsn())");
+        }
+        assertThat(enabled).contains("unarchived WAL is discarded");
+        assertThat(clone).contains("created using the latest backup");
+        n1.await(HEALTH, "^DEGRADED.*Unarchived WAL was discarded");
+
+        assertThat(n2.run("regentctl restart main n2 --force; grep -i shutdown /run/agent.log"))
+                .contains("Killing archive_command")
+                .doesNotContain("immediate shutdown");
+        n2.awaitStandbys();
+        n1.await("regentctl switchover --force --candidate n1", "Successfully");
+        n1.awaitStandbys();
+        n2.run("rm /run/hang; grep 'to try again later' /run/agent.log");
+        n2.await("test -z \"$(find /var/lib/postgresql/15/.ha.regent/unarchived-wal -type f)\"", "");
+        n1.await(HEALTH, "^OK");
+        assertThat(n1.run("regentctl backup verify")).contains("The drill has passed");
+    }
+
+    @Test
     void withAnyArchiveCommand() throws Exception {
         Machine n1 = cluster.node(1);
         n1.run(

@@ -8,10 +8,10 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Timeline;
 
-class ArchiveKeeperTest {
+class LateArchiverTest {
 
     private static List<String> inherited(String from) {
-        return ArchiveKeeper.inherited(
+        return LateArchiver.inherited(
                 List.of(
                         new PostgresView.HistoryLine(new Timeline(1), Lsn.parse("1/10"), ""),
                         new PostgresView.HistoryLine(new Timeline(3), Lsn.parse("1/2000000"), "")),

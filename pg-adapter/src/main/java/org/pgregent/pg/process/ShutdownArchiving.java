@@ -1,0 +1,90 @@
+package org.pgregent.pg.process;
+
+import java.time.Duration;
+import java.util.Optional;
+import java.util.OptionalLong;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.process.AuxiliaryProcess.Kind;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Limits how long one fast shutdown waits for the WAL archive. After its shutdown checkpoint, PostgreSQL tries to
+ * archive all remaining WAL, while no client can write. A file that it does not get to keeps its .ready mark, and is
+ * archived later. The WAL senders are never disturbed, because the standbys need the checkpoint. Not thread-safe.
+ */
+final class ShutdownArchiving {
+    private static final Logger LOG = LoggerFactory.getLogger(ShutdownArchiving.class);
+
+    /** For how long after the checkpoint the archiver may begin further files. */
+    private static final Duration LAST_FILE = Duration.ofSeconds(3);
+
+    /** A command that works should get to finish, because a killed one can leave half a file in the archive. */
+    private static final Duration COMMAND = Duration.ofSeconds(4);
+
+    private static final Duration ARCHIVER_EXIT = LAST_FILE.plus(COMMAND).plusSeconds(1);
+
+    private final long postmaster;
+    private final ControlData controlData;
+    private final CommandTimer archiving = new CommandTimer();
+    private final CommandTimer cleanup = new CommandTimer();
+    private OptionalLong checkpointNanos = OptionalLong.empty();
+
+    ShutdownArchiving(long postmaster, ControlData controlData) {
+        this.postmaster = postmaster;
+        this.controlData = controlData;
+    }
+
+    /** Call this repeatedly while the postmaster shuts down. */
+    void limit(Deadline deadline) throws InterruptedException {
+        AuxiliaryProcess.find(postmaster, Kind.CHECKPOINTER).ifPresent(this::limitCleanup);
+        Optional<AuxiliaryProcess> archiver = AuxiliaryProcess.find(postmaster, Kind.ARCHIVER);
+        if (archiver.isEmpty()) {
+            return;
+        }
+        if (checkpointNanos.isEmpty() && isCheckpointWritten(deadline)) {
+            checkpointNanos = OptionalLong.of(System.nanoTime());
+        }
+        if (checkpointNanos.isPresent()) {
+            limitArchiver(archiver.get(), Duration.ofNanos(System.nanoTime() - checkpointNanos.getAsLong()));
+        }
+    }
+
+    private void limitCleanup(AuxiliaryProcess checkpointer) {
+        if (cleanup.isOverdue(checkpointer.command(), COMMAND)) {
+            LOG.warn("Killing archive_cleanup_command, because it holds up the shutdown");
+            checkpointer.killCommand();
+        }
+    }
+
+    private void limitArchiver(AuxiliaryProcess archiver, Duration sinceCheckpoint) {
+        if (sinceCheckpoint.compareTo(LAST_FILE) >= 0) {
+            // After SIGTERM, the archiver completes its present file and begins no other.
+            archiver.handle().destroy();
+        }
+        if (archiving.isOverdue(archiver.command(), COMMAND)) {
+            LOG.warn("Killing archive_command, because it holds up the shutdown. The WAL is kept and archived later");
+            archiver.killCommand();
+        }
+        // An archive_library hangs inside the archiver. The postmaster reacts to this kill by ending all processes.
+        if (sinceCheckpoint.compareTo(ARCHIVER_EXIT) >= 0 && !hasWalSender()) {
+            LOG.warn("Killing the archiver, because it holds up the shutdown. The WAL is kept and archived later");
+            archiver.killCommand();
+            archiver.handle().destroyForcibly();
+        }
+    }
+
+    private boolean hasWalSender() {
+        return AuxiliaryProcess.childrenOf(postmaster).stream()
+                .anyMatch(child -> StalledSenders.isSender(ProcFs.title(child.pid())));
+    }
+
+    private boolean isCheckpointWritten(Deadline deadline) throws InterruptedException {
+        try {
+            return controlData.read(deadline).cleanlyShutDown();
+        } catch (PostgresException e) {
+            LOG.debug("Cannot tell whether the shutdown checkpoint is written, so the archiver may go on", e);
+            return false;
+        }
+    }
+}
