@@ -21,6 +21,15 @@ record BackupAgent(CtlCommand command, Member member) {
     private static final Duration POLL = Duration.ofMillis(500);
     private static final int POLLS_MAX = 120;
 
+    /** The member's agent could not be reached. */
+    static final class NoAnswer extends CtlException {
+        private static final long serialVersionUID = 1L;
+
+        NoAnswer(String message) {
+            super(message);
+        }
+    }
+
     static BackupAgent named(CtlCommand command, ClusterState state, String name) throws CtlException {
         return new BackupAgent(
                 command,
@@ -55,7 +64,7 @@ record BackupAgent(CtlCommand command, Member member) {
             }
             return result;
         } catch (IOException e) {
-            throw new CtlException(member.name() + " does not answer (" + FailureMessages.of(e)
+            throw new NoAnswer(member.name() + " does not answer (" + FailureMessages.of(e)
                     + "): repeat this command when it does");
         }
     }

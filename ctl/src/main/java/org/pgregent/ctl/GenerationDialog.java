@@ -3,6 +3,7 @@ package org.pgregent.ctl;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -13,6 +14,7 @@ import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationKey.Stage;
 import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
@@ -20,6 +22,8 @@ import org.pgregent.rest.GenerationApi;
 
 /** The parts that {@code restore --replace-cluster} and {@code upgrade} share. */
 record GenerationDialog(CtlCommand command, ClusterState state) {
+    static final String CLONED_LATER = "it will be cloned when it returns";
+
     private static final Duration POLL = Duration.ofMillis(500);
     private static final int FAILED_POLLS_MAX = 60;
 
@@ -29,12 +33,16 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
 
     /** Any member reads and writes the key, and the leader is the most likely to be busy or lost. */
     Map<String, Object> askAny(String action) throws CtlException {
+        return askAny(action, Map.of());
+    }
+
+    Map<String, Object> askAny(String action, Map<String, Object> fields) throws CtlException {
         CtlException last = new CtlException("the cluster has no members: see 'regentctl health'");
         List<Member> members = new ArrayList<>(state.leaderFirst());
         Collections.reverse(members);
         for (Member member : members) {
             try {
-                return ask(member, action, Map.of());
+                return ask(member, action, fields);
             } catch (CtlException e) {
                 last = e;
             }
@@ -52,14 +60,48 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                 : List.of();
     }
 
-    /** Fails unless every member has an agent that knows of generations, and can exchange its directories. */
-    void requireAbleMembers() throws CtlException {
-        for (Member member : state.members()) {
+    /**
+     * Returns the members, the leader first, without those whose agent has been stopped. Such a member's key remains
+     * until its lease expires.
+     *
+     * @param consequence what the operator is told about each stopped member
+     */
+    List<Member> runningMembers(String consequence) throws CtlException {
+        List<Member> running = new ArrayList<>();
+        for (Member member : state.leaderFirst()) {
+            try {
+                ask(member, "inspect", Map.of());
+                running.add(member);
+            } catch (BackupAgent.NoAnswer e) {
+                if (!MemberView.isDown(member.text("state").orElse(""))) {
+                    throw new CtlException(e.getMessage() + ", or when it has left 'regentctl list'");
+                }
+                command.terminal().println(member.name() + " is stopped, so " + consequence + ".");
+            }
+        }
+        return running;
+    }
+
+    /** Adds to a request which members get the new data, so that the agents do exactly that, or nothing. */
+    Map<String, Object> withMembers(List<Member> members, Map<String, Object> fields) {
+        List<Member> cloned = new ArrayList<>(state.members());
+        cloned.removeAll(members);
+        Map<String, Object> request = new HashMap<>(fields);
+        request.put("members", members.stream().map(Member::name).toList());
+        request.put("cloned", cloned.stream().map(Member::name).toList());
+        return request;
+    }
+
+    /** Returns the running members. Fails unless each knows of generations, and can exchange its directories. */
+    List<Member> requireAbleMembers() throws CtlException {
+        List<Member> members = runningMembers(CLONED_LATER);
+        for (Member member : members) {
             List<String> obstacles = strings(ask(member, "inspect", Map.of()), "obstacles");
             if (!obstacles.isEmpty()) {
                 throw new CtlException(member.name() + ": " + String.join("; ", obstacles) + ". Nothing was changed");
             }
         }
+        return members;
     }
 
     void warnOfPlainTransfer() throws CtlException {
@@ -135,8 +177,9 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
 
     /** A directory with a remark is a whole database, and may have commits that no other has, so the operator is always asked. */
     void discardFormer(boolean confirmed) throws CtlException {
+        List<Member> members = runningMembers("it keeps any old data directory until you repeat this command");
         List<String> found = new ArrayList<>();
-        for (Member member : state.members()) {
+        for (Member member : members) {
             strings(ask(member, "inspect", Map.of()), "former")
                     .forEach(directory -> found.add("  " + member.name() + ": " + directory));
         }
@@ -146,9 +189,9 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                 && !command.terminal().confirm("Delete these directories for good?")) {
             throw new CtlException.Aborted();
         }
-        for (Member member : state.members()) {
+        for (Member member : members) {
             ask(member, "discard-former", Map.of());
         }
-        command.terminal().println("No former data is left on " + MemberSelection.names(state.members()) + ".");
+        command.terminal().println("No former data is left on " + MemberSelection.names(members) + ".");
     }
 }

@@ -1,5 +1,6 @@
 package org.pgregent.ctl;
 
+import org.pgregent.ctl.client.Member;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -123,7 +124,7 @@ final class RestoreCommand extends CtlCommand {
     private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
         GenerationKey key = GenerationDialog.key(dialog.askAny("status"));
         if (!key.isUnderWay() || key.kind() != GenerationKey.Kind.RESTORE || target.hasTime() && !key.isUndecided()) {
-            dialog.requireAbleMembers();
+            List<Member> members = dialog.requireAbleMembers();
             if (target.hasTime()) {
                 restore(agent);
             } else {
@@ -146,7 +147,7 @@ final class RestoreCommand extends CtlCommand {
                 throw new CtlException("somebody has restored another copy meanwhile. Nothing was changed");
             }
             key = GenerationDialog.key(
-                    dialog.ask(agent.member(), "restore", Map.of("drain", !noDrain, "highest_timeline", highest)));
+                    dialog.ask(agent.member(), "restore", dialog.withMembers(members, Map.of("drain", !noDrain, "highest_timeline", highest))));
         } else if (target.hasTime()) {
             requireSameTime(agent);
         }

@@ -3,19 +3,18 @@ package org.pgregent.ctl;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.HashSet;
-import java.util.LinkedHashMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Stream;
-import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.Hold;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import picocli.CommandLine.Command;
@@ -113,11 +112,18 @@ final class UpgradeCommand extends CtlCommand {
                 || check && version.isEmpty()) {
             throw new CtlException("specify one of --new-version N [--check], --status, --cancel, --finish and --back");
         }
+        if (hold.isPresent() && noHold) {
+            throw new CtlException("specify only one of --hold and --no-hold");
+        }
+        if (holdHours < 1) {
+            throw new CtlException("--hold-hours " + holdHours + " leaves no way back: use at least 1, or --no-hold");
+        }
         GenerationDialog dialog = new GenerationDialog(this, lastKnownState(name));
         Map<String, Object> now = dialog.askAny("status");
         GenerationKey key = GenerationDialog.key(now);
+        Lsn position = new Lsn(number(now, "position"));
         if (status) {
-            terminal().println(describe(key));
+            terminal().println(describe(key, position));
             GenerationDialog.progress(now).stream()
                     .filter(any -> key.isUnderWay())
                     .forEach(terminal()::println);
@@ -126,18 +132,31 @@ final class UpgradeCommand extends CtlCommand {
         } else if (finish) {
             finish(dialog, key);
         } else if (!check && key.isUnderWay() && key.kind() == (back ? Kind.BACK : Kind.UPGRADE)) {
-            terminal().println(describe(dialog.follow(key)));
+            requireSameRequest(key);
+            follow(dialog, key);
         } else if (back) {
-            back(dialog, key, number(now, "position"));
+            back(dialog, key, position.bytes());
         } else if (key.isUnderWay() || !key.nodes(Field.HELD).isEmpty()) {
-            throw new CtlException(describe(key));
+            throw new CtlException(describe(key, position));
         } else {
             upgrade(dialog);
         }
         return 0;
     }
 
-    private static String describe(GenerationKey key) {
+    /** An operator who has interrupted the command to correct an option must not get the first upgrade. */
+    private void requireSameRequest(GenerationKey running) throws CtlException {
+        String held = running.text(Field.HOLD);
+        boolean otherVersion = version.isPresent() && version.get() != running.number(Field.VERSION);
+        boolean otherHold = !held.equals(noHold ? "" : hold.orElse(held));
+        if (otherVersion || otherHold) {
+            throw new CtlException(
+                    "an upgrade to version %s that holds %s is running: abort it with --cancel, or see --status"
+                            .formatted(running.text(Field.VERSION), held.isEmpty() ? "no standby" : held));
+        }
+    }
+
+    private static String describe(GenerationKey key, Lsn position) {
         List<String> sentences = new ArrayList<>();
         if (key.isUnderWay()) {
             return "The " + key.kind().description() + " is running.";
@@ -147,13 +166,11 @@ final class UpgradeCommand extends CtlCommand {
         sentences.add(key.generation()
                 .map(now -> "The cluster runs PostgreSQL " + now.version() + ".")
                 .orElse("The cluster has not been upgraded."));
-        if (!key.nodes(Field.HELD).isEmpty()) {
-            sentences.add(
-                    "%s keeps the former version, at most until %s or for %s MB of WAL. Run 'regentctl upgrade --finish' when your applications work, or else '--back'."
-                            .formatted(
-                                    key.text(Field.HELD),
-                                    Instant.ofEpochSecond(key.number(Field.HELD_UNTIL)),
-                                    megabytesUpTo(key, key.number(Field.HELD_UNTIL_LSN))));
+        Optional<Hold> limits = Hold.of(key);
+        if (limits.isPresent()) {
+            sentences.add("%s keeps the former version %s."
+                    .formatted(key.text(Field.HELD), limits.get().describeEnd(Instant.now(), position)));
+            sentences.add("Run 'regentctl upgrade --finish' when your applications work, or else '--back'.");
         } else if (key.stage() == Stage.DONE && key.kind() != Kind.RESTORE) {
             sentences.add(
                     "No standby is held, so there is no way back. 'regentctl upgrade --finish' deletes any former directories.");
@@ -173,122 +190,88 @@ final class UpgradeCommand extends CtlCommand {
             throw new CtlException(
                     "the cluster is paused, or is a standby cluster: resume it, or upgrade its source and clone that");
         }
-        Map<Member, Map<String, Object>> results = checkAll(dialog);
-        Map<String, Object> ofPrimary = results.getOrDefault(primary, Map.of());
-        List<String> slots = GenerationDialog.strings(ofPrimary, "lost_slots");
-        List<Member> standbys = results.entrySet().stream()
-                .filter(each -> !each.getKey().leads() && !each.getValue().containsKey("lags"))
-                .map(Map.Entry::getKey)
-                .toList();
-        List<String> obstacles = new ArrayList<>();
-        results.forEach((member, result) -> GenerationDialog.strings(result, "obstacles")
-                .forEach(obstacle -> obstacles.add(member.name() + ": " + obstacle)));
+        UpgradeChecks checks = UpgradeChecks.run(dialog, version.orElseThrow(), trustSchema);
+        List<String> slots = checks.lostSlots();
+        List<String> obstacles = new ArrayList<>(checks.obstacles());
         if (!slots.isEmpty() && !dropSlots) {
             obstacles.add(
                     "the logical slots " + slots
                             + " would be lost, because a slot survives only from version 17 on, and with a connected consumer: accept that with --drop-logical-slots");
-        }
-        if (standbys.isEmpty() && results.size() > 1) {
-            obstacles.add(
-                    "no standby streams without a delay, but the new data must be on two nodes: see 'regentctl health'");
         }
         if (!obstacles.isEmpty()) {
             throw new CtlException(
                     "the cluster cannot be upgraded yet. Nothing was changed.\n  " + String.join("\n  ", obstacles));
         }
 
-        long seconds = number(ofPrimary, "seconds");
-        Optional<String> held = hold.or(() -> standbys.stream()
-                        .filter(Member::mayLead)
-                        .skip(1)
-                        .map(Member::name)
-                        .findFirst())
-                .filter(any -> !noHold);
-        terminal()
-                .println("The cluster can be upgraded to PostgreSQL %s. Writes will pause for about %s s."
-                        .formatted(version.orElseThrow(), seconds));
-        terminal()
-                .println(held.map(member -> member + " will keep the former version, as a way back.")
-                        .orElse("There will be no way back after the commit"
-                                + (standbys.isEmpty() ? "." : ", unless you name a standby with --hold.")));
-        results.values().stream()
-                .flatMap(result -> GenerationDialog.strings(result, "notes").stream())
-                .distinct()
-                .forEach(terminal()::println);
-        terminal()
-                .println("Physical slots begin anew, and a standby cluster must be cloned again."
-                        + (slots.isEmpty() ? "" : " The logical slots " + slots + " will be lost."));
-        if (seconds > 20) {
-            terminal()
-                    .println(
-                            "Clients fail if their own timeouts are shorter than the pause. PgBouncer's query_wait_timeout is 120 s by default.");
-        }
+        Optional<String> held = standbyToHold(checks);
+        explain(checks, held);
         dialog.warnOfPlainTransfer();
-        if (!check) {
-            confirm("Upgrade now?");
-            GenerationKey done = dialog.follow(GenerationDialog.key(dialog.ask(
-                    primary,
-                    "upgrade",
-                    Map.of(
-                            "version",
-                            version.orElseThrow(),
-                            "drain",
-                            !noDrain,
-                            "lost_slots",
-                            slots,
-                            "trust_schema",
-                            trustSchema,
-                            "pause_seconds",
-                            maxPause.orElse(60 + 3 * seconds),
-                            "hold",
-                            held.orElse(""),
-                            "hold_seconds",
-                            holdHours * 3600L,
-                            "hold_mb",
-                            results.values().stream()
-                                    .mapToLong(result -> number(result, "hold_mb"))
-                                    .min()
-                                    .orElseThrow()))));
-            terminal().println(describe(done));
-            done.nodes(Field.MEMBERS).stream()
-                    .filter(member -> !done.names(Field.HOLDERS, member))
-                    .forEach(member -> terminal().println(member + " could not be upgraded in place, and is cloned."));
+        if (check) {
+            return;
         }
+        confirm("Upgrade now?");
+        Map<String, Object> request = new HashMap<>();
+        request.put("version", version.orElseThrow());
+        request.put("drain", !noDrain);
+        request.put("lost_slots", slots);
+        request.put("trust_schema", trustSchema);
+        request.put("pause_seconds", maxPause.orElse(60 + 3 * checks.pauseSeconds()));
+        request.put("hold", held.orElse(""));
+        request.put("hold_seconds", holdHours * 3600L);
+        request.put("hold_mb", checks.holdMegabytes());
+        request.put("wal_rate", checks.walBytesPerSecond());
+        follow(
+                dialog,
+                GenerationDialog.key(dialog.ask(primary, "upgrade", dialog.withMembers(checks.inPlace(), request))));
     }
 
-    private Map<Member, Map<String, Object>> checkAll(GenerationDialog dialog) throws CtlException {
-        Map<Member, Map<String, Object>> results = new LinkedHashMap<>();
-        terminal().printError("Checking " + MemberSelection.names(dialog.state().members()));
-        for (Member member : dialog.state().leaderFirst()) {
-            dialog.ask(member, "check", Map.of("version", version.orElseThrow(), "trust_schema", trustSchema));
+    private void follow(GenerationDialog dialog, GenerationKey requested) throws CtlException {
+        terminal().println(describe(dialog.follow(requested), Lsn.ZERO));
+    }
+
+    private Optional<String> standbyToHold(UpgradeChecks checks) throws CtlException {
+        List<String> able = checks.standbys().stream()
+                .filter(Member::mayLead)
+                .map(Member::name)
+                .toList();
+        if (hold.isPresent() && !able.contains(hold.get())) {
+            throw new CtlException(hold.get() + " is not a standby that streams without a delay and may be promoted:"
+                    + " name another with --hold. Nothing was changed");
         }
-        Set<Object> shown = new HashSet<>(Set.of("Starting"));
-        for (Member member : dialog.state().leaderFirst()) {
-            while (!results.containsKey(member)) {
-                DynamicConfig answer = new DynamicConfig(dialog.ask(member, "checked", Map.of()));
-                Object text = answer.section("job").getOrDefault("text", "");
-                switch (String.valueOf(answer.section("job").get("phase"))) {
-                    case "done" -> results.put(member, answer.section("result"));
-                    case "running" -> {
-                        if (shown.add(text)) {
-                            terminal().printError("  " + text);
-                        }
-                        terminal().sleep(POLL);
-                    }
-                    default ->
-                        throw new CtlException(
-                                "the check on " + member.name() + " did not end: repeat this command. " + text);
-                }
-            }
+        return noHold ? Optional.empty() : hold.or(() -> able.stream().skip(1).findFirst());
+    }
+
+    private void explain(UpgradeChecks checks, Optional<String> held) {
+        List<String> lines = new ArrayList<>();
+        lines.add("The cluster can be upgraded to PostgreSQL %s. Writes will pause for about %s s."
+                .formatted(version.orElseThrow(), checks.pauseSeconds()));
+        if (held.isPresent()) {
+            Duration expected = Hold.expectedDuration(
+                    Duration.ofHours(holdHours), checks.holdMegabytes() << 20, checks.walBytesPerSecond());
+            String time = expected.toHours() < 2 ? expected.toMinutes() + " min" : expected.toHours() + " h";
+            lines.add(held.get() + " will keep the former version, as a way back, for about " + time + ".");
+            lines.add("That ends after %s h, or after %s MB of WAL, of which about %s MB per hour are expected."
+                    .formatted(holdHours, checks.holdMegabytes(), (checks.walBytesPerSecond() * 3600) >> 20));
+            lines.add("With synchronous_mode_strict, it also ends when no other standby is left.");
+        } else {
+            lines.add("There will be no way back"
+                    + (checks.standbys().isEmpty() ? "." : ", unless you name a standby with --hold."));
         }
-        return results;
+        lines.addAll(checks.notes());
+        lines.add("Physical slots begin anew, and a standby cluster must be cloned again."
+                + (checks.lostSlots().isEmpty() ? "" : " The logical slots " + checks.lostSlots() + " will be lost."));
+        if (checks.pauseSeconds() > 20) {
+            lines.add("Clients fail if their own timeouts are shorter than the pause."
+                    + " PgBouncer's query_wait_timeout is 120 s by default.");
+        }
+        lines.forEach(terminal()::println);
     }
 
     private void finish(GenerationDialog dialog, GenerationKey key) throws CtlException {
         String held = key.text(Field.HELD);
         if (!held.isEmpty()) {
             confirm("After this there is no way back to the former version. Continue?");
-            dialog.askAny("finish");
+            dialog.askAny("finish", Map.of("generation", key.text(Field.GENERATION)));
             terminal().println(held + " joins the cluster.");
             for (long polls = 0;
                     lastKnownState(name)
@@ -315,6 +298,9 @@ final class UpgradeCommand extends CtlCommand {
                                 ? "no standby keeps the former version, so there is no way back"
                                 : key.text(Field.HELD) + " has the former version, but is down: start it"));
         Generation now = key.generation().orElseThrow();
+        Map<String, Object> request = Map.of("drain", !noDrain, "generation", key.text(Field.GENERATION));
+        terminal().printError("Checking " + held.name());
+        dialog.ask(held, "check-back", request);
         terminal()
                 .println(
                         "ALL COMMITS SINCE THE UPGRADE of %s WILL DISAPPEAR; that is %s MB of WAL so far. %s becomes the primary. The others keep the data of version %s aside, and clone it."
@@ -324,12 +310,10 @@ final class UpgradeCommand extends CtlCommand {
                                         held.name(),
                                         now.version()));
         terminal()
-                .println(
-                        "They need room for that, or else 'regentctl upgrade --finish'. Unlogged tables will be empty, and logical replication from or to this cluster must be synchronized anew.");
+                .println("Each other node needs free space for a second copy of the database. Unlogged tables will be"
+                        + " empty, and logical replication from or to this cluster must be synchronized anew.");
         dialog.confirmName();
-        terminal()
-                .println(describe(
-                        dialog.follow(GenerationDialog.key(dialog.ask(held, "back", Map.of("drain", !noDrain))))));
+        follow(dialog, GenerationDialog.key(dialog.ask(held, "back", request)));
     }
 
     private void confirm(String question) throws CtlException {

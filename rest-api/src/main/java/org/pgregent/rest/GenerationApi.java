@@ -6,9 +6,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.core.agent.StatusBoard;
+import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
@@ -46,8 +46,10 @@ public record GenerationApi(
                 case "status" -> status(read());
                 case "restore" -> restore(read(), request);
                 case "upgrade" -> upgrade(read(), request);
+                case "check-back" ->
+                    Map.of("key", checkedWayBack(read(), request).fields());
                 case "back" -> back(read(), request);
-                case "finish" -> finish(read());
+                case "finish" -> finish(read(), request);
                 case "cancel" -> cancel(read());
                 case "discard-former" -> discardFormer(read(), request);
                 default -> node.handle(request);
@@ -92,9 +94,20 @@ public record GenerationApi(
                 requesting(Kind.UPGRADE, cluster, request).with(Field.HOLD, Objects.toString(request.get("hold"), ""));
         require(key.names(Field.COORDINATOR, me), me + " is no longer the primary: repeat this command");
         Settings settings = board.last().orElseThrow().settings();
+        List<NodeName> synchronous = cluster.members().stream()
+                .filter(other -> !other.name().equals(me)
+                        && !other.tags().noSync()
+                        && !other.tags().noStream())
+                .map(MemberView::name)
+                .filter(other -> key.names(Field.MEMBERS, other))
+                .toList();
+        require(
+                !settings.sync().strict() || !synchronous.isEmpty(),
+                "with synchronous_mode_strict, commits would wait until a standby is cloned: see 'regentctl health'");
         for (NodeName held : key.nodes(Field.HOLD)) {
             require(
                     !held.equals(me)
+                            && key.names(Field.MEMBERS, held)
                             && cluster.member(held)
                                     .filter(member -> !member.tags().noFailover())
                                     .isPresent(),
@@ -113,10 +126,7 @@ public record GenerationApi(
                     settings.useSlots(),
                     "without postgresql.use_slots, nothing retains the WAL for a held standby: add --no-hold");
             require(
-                    !settings.sync().strict()
-                            || cluster.members().stream()
-                                    .anyMatch(other -> !Set.of(me, held).contains(other.name())
-                                            && !other.tags().noSync()),
+                    !settings.sync().strict() || !synchronous.equals(List.of(held)),
                     "with synchronous_mode_strict, commits would wait for the held standby: add --no-hold");
         }
         return write(
@@ -127,12 +137,22 @@ public record GenerationApi(
                         .with(Field.HOLD_BYTES, number(request, "hold_mb") << 20)
                         .with(Field.HOLD_SECONDS, number(request, "hold_seconds"))
                         .with(
+                                Field.HELD_WAL_RATE,
+                                request.get("wal_rate") instanceof Number rate ? rate.longValue() : 0)
+                        .with(
                                 Field.LOST_SLOTS,
                                 request.get("lost_slots") instanceof List<?> slots ? slots : List.of()));
     }
 
     private Map<String, Object> back(ClusterView cluster, Map<String, ?> request)
-            throws PostgresException, DcsException, InterruptedException {
+            throws PostgresException, DcsException, IOException, InterruptedException {
+        return write(cluster, checkedWayBack(cluster, request));
+    }
+
+    /** Returns the request to go back. After its point of no return only this node can lead, so that must be certain. */
+    private GenerationKey checkedWayBack(ClusterView cluster, Map<String, ?> request)
+            throws PostgresException, IOException, InterruptedException {
+        requireConfirmedGeneration(cluster, request);
         require(cluster.change().names(Field.HELD, me), me + " no longer has the former version");
         require(
                 !board.last().orElseThrow().settings().sync().strict(),
@@ -142,10 +162,45 @@ public record GenerationApi(
         require(
                 key.generation().filter(now -> now.version() > own.version()).isPresent(),
                 me + " no longer has the former version");
-        return write(cluster, key.with(Field.RETURN_TO, own));
+        Cycle last = board.last().orElseThrow();
+        require(!last.node().tags().noFailover(), me + " has the tag nofailover: remove it");
+        require(last.node().guard().allowsLeading(), me + " has no working guard or watchdog: see its log");
+        List<String> obstacles = node.obstaclesToTheWayBack(last.settings().postgres());
+        require(
+                obstacles.isEmpty(),
+                "PostgreSQL %s would not work: %s. Correct that, and repeat this command. Nothing was changed"
+                        .formatted(own.version(), String.join("; ", obstacles)));
+        return key.with(Field.RETURN_TO, own);
     }
 
-    private Map<String, Object> finish(ClusterView cluster) throws PostgresException, DcsException {
+    /** A prompt may have been open for long. An older regentctl does not send what it has shown. */
+    private static void requireConfirmedGeneration(ClusterView cluster, Map<String, ?> request)
+            throws PostgresException {
+        Object confirmed = request.get("generation");
+        require(
+                confirmed == null || confirmed.equals(cluster.change().text(Field.GENERATION)),
+                "the cluster has been upgraded or restored meanwhile: repeat this command");
+    }
+
+    /** Returns the members that get the new data, and throws unless they are those that the operator has confirmed. */
+    private List<NodeName> confirmedMembers(ClusterView cluster, Map<String, ?> request) throws PostgresException {
+        List<?> cloned = request.get("cloned") instanceof List<?> names ? names : List.of();
+        List<NodeName> members = cluster.members().stream()
+                .map(MemberView::name)
+                .filter(name -> !cloned.contains(name.value()))
+                .toList();
+        require(members.contains(me), me + " is not a member now: repeat this command");
+        if (request.get("members") instanceof List<?> confirmed) {
+            boolean same = confirmed.size() == members.size()
+                    && members.stream().allMatch(name -> confirmed.contains(name.value()));
+            require(same, "the members are now " + members + " instead of " + confirmed + ": repeat this command");
+        }
+        return members;
+    }
+
+    private Map<String, Object> finish(ClusterView cluster, Map<String, ?> request)
+            throws PostgresException, DcsException {
+        requireConfirmedGeneration(cluster, request);
         // A standby that joins without a primary may be elected without the commits since the upgrade. Until the keys
         // are reset, there are none.
         require(
@@ -171,9 +226,7 @@ public record GenerationApi(
         }
         return key.requesting(kind, clock.wall())
                 .with(Field.SOURCE, me)
-                .with(
-                        Field.MEMBERS,
-                        cluster.members().stream().map(MemberView::name).toList())
+                .with(Field.MEMBERS, confirmedMembers(cluster, request))
                 .with(
                         Field.COORDINATOR,
                         primaryOf(cluster).map(MemberView::name).stream().toList())
@@ -182,9 +235,7 @@ public record GenerationApi(
     }
 
     private Map<String, Object> cancel(ClusterView cluster) throws PostgresException, DcsException {
-        require(
-                cluster.change().isUndecided(),
-                "no restore or upgrade is before its commit, so there is nothing to cancel");
+        require(cluster.change().isUndecided(), "no restore or upgrade is running, or it can no longer be canceled");
         return write(cluster, cluster.change().aborted("an operator has canceled it"));
     }
 

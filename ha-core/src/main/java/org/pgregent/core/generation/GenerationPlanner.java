@@ -16,6 +16,7 @@ import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.Hold;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -79,13 +80,11 @@ public record GenerationPlanner(Situation s) {
                         .toList();
     }
 
-    /** Whether the cluster can go on with these holders. A clone takes long, and in strict mode commits would wait for it. */
-    private boolean suffice(List<NodeName> holders) {
-        NodeName primary = key().nodes(Field.COORDINATOR).stream().findFirst().orElse(s.me());
-        List<NodeName> all = key().nodes(Field.MEMBERS);
-        return holders.size() >= Math.min(2, all.size())
-                && (!s.settings().sync().strict()
-                        || synchronous(holders, primary) >= Math.min(1, synchronous(all, primary)));
+    /** Whether strict mode would find no synchronous standby among these nodes, apart from those with the role. */
+    private boolean commitsWouldWait(List<NodeName> nodes, Field stopped, NodeName primary) {
+        List<NodeName> running =
+                nodes.stream().filter(name -> !key().names(stopped, name)).toList();
+        return s.settings().sync().strict() && synchronous(running, primary) == 0;
     }
 
     private long synchronous(List<NodeName> names, NodeName primary) {
@@ -124,13 +123,24 @@ public record GenerationPlanner(Situation s) {
             return Optional.of(
                     "the new data was not complete after " + key.pause().toSeconds() + " s");
         }
-        // Once clients wait, a standby that fails is cloned later, if enough others remain.
-        List<NodeName> remaining = key.nodes(Field.MEMBERS).stream()
-                .filter(name -> failureOf(name).isEmpty())
-                .toList();
-        return key.nodes(key.stage() == Stage.PREPARING || !suffice(remaining) ? Field.MEMBERS : Field.SOURCE).stream()
-                .flatMap(name -> failureOf(name).stream())
-                .findFirst();
+        return brokenPromise();
+    }
+
+    /** The change is carried out as the operator has confirmed it, or not at all, because an abort loses nothing. */
+    private Optional<String> brokenPromise() {
+        GenerationKey key = key();
+        List<NodeName> members = key.nodes(Field.MEMBERS);
+        NodeName primary = key.nodes(Field.COORDINATOR).stream().findFirst().orElse(s.me());
+        boolean holdsAStandby = !key.nodes(Field.HOLD).isEmpty();
+        boolean mustBeAbleToLead = key.kind() == Kind.BACK ? iAm(Field.SOURCE) : iAm(Field.HOLD);
+        if (holdsAStandby && commitsWouldWait(members, Field.HOLD, primary)) {
+            return Optional.of("with synchronous_mode_strict, commits would wait for the held standby");
+        } else if (key.kind() == Kind.BACK && s.settings().sync().strict()) {
+            return Optional.of("with synchronous_mode_strict, commits would wait until a standby is cloned");
+        } else if (mustBeAbleToLead && s.node().tags().noFailover()) {
+            return Optional.of(s.me() + " is the way back, but has the tag nofailover");
+        }
+        return members.stream().flatMap(name -> failureOf(name).stream()).findFirst();
     }
 
     /** Returns the key that commits the change, if this node may write it now. */
@@ -152,32 +162,20 @@ public record GenerationPlanner(Situation s) {
                                 || member.mayBecomePrimary()
                                 || key.kind() == Kind.BACK && member.hasData())
                         .allMatch(MemberView::reportsDown);
-        boolean awaitsMember = isYoungerThan(key.pause().dividedBy(2))
-                && key.nodes(Field.MEMBERS).stream()
-                        .anyMatch(name ->
-                                !holders.contains(name) && failureOf(name).isEmpty());
-        // Redundancy comes before the way back, unless the operator had only that choice.
-        List<NodeName> held = key.nodes(Field.HOLD).stream()
-                .filter(name -> holders.contains(name)
-                        && (suffice(holders.stream()
-                                        .filter(other -> !other.equals(name))
-                                        .toList())
-                                || key.nodes(Field.MEMBERS).size() == 2))
-                .toList();
-        return newData()
-                .filter(data -> stopped && !awaitsMember && suffice(holders))
-                .map(data -> key.with(Field.STAGE, Stage.COMMITTED)
-                        .with(Field.GENERATION, data)
-                        .with(Field.HOLDERS, holders)
-                        .with(Field.HELD, held)
-                        .with(
-                                Field.HELD_UNTIL_LSN,
-                                held.isEmpty() ? "" : data.start().position().bytes() + key.number(Field.HOLD_BYTES))
-                        .with(
-                                Field.HELD_UNTIL,
-                                held.isEmpty()
-                                        ? ""
-                                        : s.now().wall().getEpochSecond() + key.number(Field.HOLD_SECONDS)));
+        if (!stopped || !holders.containsAll(key.nodes(Field.MEMBERS))) {
+            return Optional.empty();
+        }
+        List<NodeName> held = key.nodes(Field.HOLD);
+        return newData().map(data -> key.with(Field.STAGE, Stage.COMMITTED)
+                .with(Field.GENERATION, data)
+                .with(Field.HOLDERS, holders)
+                .with(Field.HELD, held)
+                .with(
+                        Field.HELD_UNTIL_LSN,
+                        held.isEmpty() ? "" : data.start().position().bytes() + key.number(Field.HOLD_BYTES))
+                .with(
+                        Field.HELD_UNTIL,
+                        held.isEmpty() ? "" : s.now().wall().getEpochSecond() + key.number(Field.HOLD_SECONDS)));
     }
 
     /** Returns the other members that start the new data at once. */
@@ -207,17 +205,14 @@ public record GenerationPlanner(Situation s) {
 
     /** Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that standby. */
     public boolean holdHasExpired() {
-        return !key().nodes(Field.HELD).isEmpty()
-                && (s.settings().sync().strict()
-                                && synchronous(
-                                                s.cluster().members().stream()
-                                                        .map(MemberView::name)
-                                                        .filter(name -> !key().names(Field.HELD, name))
-                                                        .toList(),
-                                                s.me())
-                                        == 0
-                        || s.now().wall().getEpochSecond() > key().number(Field.HELD_UNTIL)
-                        || s.postgres().wal().position().orElse(Lsn.ZERO).bytes() > key().number(Field.HELD_UNTIL_LSN));
+        Optional<Hold> hold = Hold.of(key());
+        if (hold.isEmpty()) {
+            return false;
+        }
+        List<NodeName> present =
+                s.cluster().members().stream().map(MemberView::name).toList();
+        Lsn position = s.postgres().wal().position().orElse(Lsn.ZERO);
+        return hold.get().hasReachedALimit(s.now().wall(), position) || commitsWouldWait(present, Field.HELD, s.me());
     }
 
     public long clustersId() {

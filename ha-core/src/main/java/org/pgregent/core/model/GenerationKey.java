@@ -24,6 +24,8 @@ public record GenerationKey(SortedMap<String, String> fields) {
         HOLDERS,
         /** The holder that keeps its former data, as a way back. */
         HELD,
+        /** The bytes of WAL per second that were predicted for the time of the hold. */
+        HELD_WAL_RATE,
         /** The LSN, as a number, and the time, in seconds since 1970, at which the held standby joins by itself. */
         HELD_UNTIL_LSN,
         HELD_UNTIL,
@@ -36,6 +38,7 @@ public record GenerationKey(SortedMap<String, String> fields) {
         COORDINATOR,
         /** The node that produces the new data, which the other members fetch. */
         SOURCE,
+        /** The nodes that must all have the new data. The operator knows that any other will be cloned. */
         MEMBERS,
         /** For how long the database may be down before the change is aborted. */
         PAUSE_SECONDS,

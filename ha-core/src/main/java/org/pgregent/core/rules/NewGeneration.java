@@ -16,6 +16,7 @@ import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.TaskKind;
@@ -141,14 +142,13 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                 && plan.workOf(s.me())
                         .filter(work -> work.is(Step.PREPARE, State.DONE))
                         .isPresent();
-        if (upgrades
-                && plan.isYoungerThan(PATIENCE)
-                && s.postgres()
-                        .wal()
-                        .replayed()
-                        .filter(lsn -> !lsn.isAfter(key.checkpoint()))
-                        .isPresent()) {
-            return await("replaying the primary's shutdown checkpoint");
+        Optional<Lsn> replayed = s.postgres().wal().replayed();
+        boolean lacksCheckpoint = replayed.isPresent() && !replayed.get().isAfter(key.checkpoint());
+        if (upgrades && lacksCheckpoint) {
+            return plan.isYoungerThan(PATIENCE)
+                    ? await("replaying the primary's shutdown checkpoint")
+                    : abort(s.me()
+                            + " has not replayed the primary's last WAL: end any long query there, and try again");
         }
         return stop().or(() ->
                         upgrades && (plan.iAm(Field.SOURCE) || plan.newData().isPresent())

@@ -56,6 +56,7 @@ final class GenerationChanges {
     private final Map<Long, Data> produced = new HashMap<>();
     private GenerationKey key = GenerationKey.NONE;
     private Optional<Point> committed = Optional.empty();
+    private GenerationKey confirmed = GenerationKey.NONE;
     private boolean enabled;
 
     GenerationChanges(SimCluster cluster) {
@@ -93,8 +94,14 @@ final class GenerationChanges {
                 ? Kind.BACK
                 : cluster.primary().isEmpty() || cluster.random().nextBoolean() ? Kind.RESTORE : Kind.UPGRADE;
         NodeName any = members.get(cluster.random().nextInt(members.size()));
+        // The operator accepts that a standby which does not stream will be cloned.
+        List<NodeName> inPlace = members.stream()
+                .filter(name -> name.equals(any)
+                        || name.equals(primary.localName())
+                        || cluster.node(name.value()).postgres().streaming)
+                .toList();
         GenerationKey next = key.requesting(kind, Instant.EPOCH)
-                .with(Field.MEMBERS, members)
+                .with(Field.MEMBERS, inPlace.size() < 2 ? members : inPlace)
                 .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
                 .with(
                         Field.COORDINATOR,
@@ -110,7 +117,7 @@ final class GenerationChanges {
                         .with(
                                 Field.HOLD,
                                 any.equals(primary.localName())
-                                                || members.size() < 3
+                                                || inPlace.size() < 3
                                                 || cluster.node(any.value())
                                                         .tags()
                                                         .noFailover()
@@ -129,6 +136,7 @@ final class GenerationChanges {
                                         held.get().postgres().wal,
                                         primary));
         };
+        confirmed = key;
         cluster.trace().add("operator", "requests " + key);
         cluster.dcs().operatorWrites(KEY, Json.spaced(key.fields()));
     }
@@ -215,6 +223,8 @@ final class GenerationChanges {
         if (key.kind() != Kind.BACK
                 && copies < Math.min(2, key.nodes(Field.MEMBERS).size())) {
             cluster.violated(Invariant.GENERATION_ON_TWO, "the generation is committed with " + copies + " copies");
+        } else if (!isAsConfirmed(copies)) {
+            cluster.violated(Invariant.AS_CONFIRMED, key + " has " + copies + " copies; the request was " + confirmed);
         } else if (key.kind() == Kind.UPGRADE
                 && cluster.ledger()
                         .lastAcknowledged()
@@ -228,6 +238,12 @@ final class GenerationChanges {
         committed = Optional.of(data.start());
         cluster.rulesThatDecided().add("commit of " + key.kind());
         cluster.ledger().replaced(data.generation().system().value());
+    }
+
+    private boolean isAsConfirmed(long copies) {
+        boolean nobodyIsCloned = key.kind() == Kind.BACK
+                || copies == confirmed.nodes(Field.MEMBERS).size();
+        return nobodyIsCloned && key.nodes(Field.HELD).equals(confirmed.nodes(Field.HOLD));
     }
 
     /** Whether the node's WAL is of the committed generation. */

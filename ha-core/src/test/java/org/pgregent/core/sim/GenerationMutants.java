@@ -1,14 +1,33 @@
 package org.pgregent.core.sim;
 
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.BiFunction;
+import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.decide.Action;
+import org.pgregent.core.decide.Decision;
+import org.pgregent.core.decide.Rule;
+import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.NodeName;
 
 /** Deliberate bugs of restores and upgrades. They have an effect only in runs that replace the cluster's data. */
 final class GenerationMutants {
     static final List<Mutant> ALL = List.of(
+            Mutant.agent(
+                    "generation-drops-a-standby",
+                    Invariant.AS_CONFIRMED,
+                    "the change goes on without a standby that has failed, and without the way back",
+                    (local, ports) -> new RealAgent(MutantAgents.withRules(
+                            local,
+                            ports,
+                            RuleMutants.before(
+                                    Rule.rule("Drop a failed standby", GenerationMutants::dropFailedStandby))))),
             misreporting(
                     "generation-keeps-former-data",
                     Invariant.ONE_GENERATION,
@@ -26,6 +45,18 @@ final class GenerationMutants {
                             new GenerationView(view.own(), view.work().map(work -> withDataOfAnother(work, cluster)))));
 
     private GenerationMutants() {}
+
+    private static Optional<Decision> dropFailedStandby(Situation s) {
+        GenerationKey key = s.cluster().change();
+        List<NodeName> others = new ArrayList<>(key.nodes(Field.MEMBERS));
+        boolean failed = s.node().generation().workFor(key.change()).stream()
+                .anyMatch(work -> work.state() == GenerationView.State.FAILED);
+        boolean dispensable = others.remove(s.me()) && others.size() >= 2 && !key.names(Field.SOURCE, s.me());
+        if (!failed || !dispensable || !key.isUndecided() || !s.cluster().reachable()) {
+            return Optional.empty();
+        }
+        return s.then(new Action.WriteGeneration(key.with(Field.MEMBERS, others).with(Field.HOLD, "")), "going on");
+    }
 
     private static GenerationView.Work withDataOfAnother(GenerationView.Work work, ClusterView cluster) {
         return new GenerationView.Work(

@@ -70,6 +70,9 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
 
     static final String GENERATION_ON_TWO = "a-generation-is-committed-on-two-nodes";
 
+    /** A change is committed only with the members and the way back that the operator has confirmed. */
+    static final String AS_CONFIRMED = "a-generation-is-committed-as-confirmed";
+
     static List<Invariant> all() {
         return List.of(
                 new Invariant(ONE_GENERATION, cluster -> cluster.generations().violation()),

@@ -513,7 +513,7 @@ final class RuleMutants {
         return rules;
     }
 
-    private static List<Rule> before(Rule first) {
+    static List<Rule> before(Rule first) {
         List<Rule> rules = new ArrayList<>(RuleBook.RULES);
         rules.add(0, first);
         return rules;

@@ -177,6 +177,17 @@ public final class PgConfigFiles {
         }
     }
 
+    /** The text of postgresql.conf, and the lines of pg_hba.conf if the agent writes that file. */
+    public record Draft(String conf, List<String> hba) {}
+
+    /** Returns what a start as primary would write, and leaves the server's files as they are. */
+    public Draft draft(PostgresSettings settings, Deadline deadline)
+            throws IOException, PostgresException, InterruptedException {
+        ConfigPlan plan = validate(plan(settings, RunAs.PRIMARY), RunAs.PRIMARY, deadline);
+        boolean writesHba = writesRules("hba_file", base.resolveSibling("pg_hba.conf"), plan.hba(), plan);
+        return new Draft(render(plan, RunAs.PRIMARY), writesHba ? plan.hba() : List.of());
+    }
+
     /** Removes the parameters that the agent manages from postgresql.auto.conf, before a reload activates them. */
     private boolean removeOverrides(PostgresSettings settings) throws IOException {
         boolean changed = RecoveryFiles.strip(dataDir, RecoveryFiles::isRecoveryParameter);

@@ -73,7 +73,7 @@ public final class GenerationSteps {
                 if (key.kind() == Kind.RESTORE) {
                     return Optional.of(restore(cluster, isSource, progress));
                 }
-                upgrade.prepare(data, key, isSource);
+                upgrade.prepare(data, key, isSource, progress);
             }
             case CONVERT -> {
                 return Optional.of(convert(cluster, isSource, progress));

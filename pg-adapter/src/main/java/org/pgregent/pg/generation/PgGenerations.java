@@ -22,6 +22,7 @@ import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.Job;
@@ -56,6 +57,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
         return own;
     });
 
+    private final Object trialLock = new Object();
     private final Job check = new Job();
     private final Job analyze = new Job();
     private volatile Map<String, Object> checked = Map.of();
@@ -213,6 +215,14 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 id,
                 PgVersions.ofDataDirectory(config.dataDir()),
                 new ControlData(steps.upgrade.programs, config.dataDir()).read(Deadline.in(Duration.ofSeconds(30))));
+    }
+
+    /** Returns what would keep this held standby's version from running as the primary. Blocks. */
+    public List<String> obstaclesToTheWayBack(PostgresSettings settings)
+            throws PostgresException, IOException, InterruptedException {
+        synchronized (trialLock) {
+            return new WayBack(steps.upgrade).obstacles(settings);
+        }
     }
 
     /** Returns the directories that restores and upgrades have set aside. */

@@ -104,7 +104,7 @@ public final class Upgrade {
                 "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary AND (NOT active OR current_setting('server_version_num')::int < 170000)");
     }
 
-    void prepare(NewData data, GenerationKey key, boolean isSource)
+    void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         prepared = Optional.of(tool((int) key.number(Field.VERSION), "upgrade"));
         data.create();
@@ -124,9 +124,15 @@ public final class Upgrade {
                                     ? List.of("--waldir=" + NewData.sibling(NewData.target(wal), NewData.SUFFIX))
                                     : List.of());
         }
+        if (key.names(Field.HOLD, files.config().name())) {
+            new WayBack(this).recordLibraries();
+        }
         // What is written now need not be while clients wait.
         sql.checkpoint(Deadline.in(NewData.UNLIMITED));
         NewData.run("sync", "-f", data.directory());
+        if (!isSource) {
+            new ReplayWait(this).run(progress);
+        }
     }
 
     /** Converts the stopped primary's data, and returns the files that the standbys have too. */

@@ -49,6 +49,18 @@ final class UpgradeCheck {
             SELECT needed FROM (SELECT count(*) * 5 / 4 / current_setting('max_connections')::int AS needed FROM pg_class WHERE relkind IN ('r', 'p')) tables
             WHERE needed > current_setting('max_locks_per_transaction')::int""";
 
+    /**
+     * The bytes of WAL per second, judged by the files in pg_wal. With archive_timeout, the smallest write uses up a
+     * whole segment in each interval.
+     */
+    private static final String WAL_RATE = """
+            SELECT ceil(greatest(
+              (SELECT sum(size) / greatest(300, extract(epoch FROM now() - min(modification))) FROM pg_ls_waldir()
+               WHERE length(name) = 24 AND name < pg_walfile_name(pg_current_wal_lsn())),
+              (SELECT pg_size_bytes(current_setting('wal_segment_size')) / nullif(setting::int, 0) FROM pg_settings
+               WHERE name = 'archive_timeout'),
+              0))::bigint""";
+
     private final boolean trustsSchema;
     private final Upgrade upgrade;
     private final Observation seen;
@@ -117,6 +129,7 @@ final class UpgradeCheck {
         if (seen.postgres().isPrimary()) {
             obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
             result.put("lost_slots", upgrade.lostSlots());
+            result.put("wal_rate", Long.parseLong(upgrade.query(WAL_RATE).get(0)));
             if (seen.backup().isPresent()) {
                 notes.add(
                         "The agents will take a new full backup. 'regentctl restore' needs the former version's programs for earlier times, and cannot reach those between the upgrade and that backup.");
@@ -131,6 +144,8 @@ final class UpgradeCheck {
                 || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
             result.put("lags", true);
             notes.add(config.name() + " does not stream, or delays its replay, so it will be cloned.");
+        } else {
+            new ReplayWait(upgrade).requireUnpaused();
         }
     }
 

@@ -1,12 +1,13 @@
 package org.pgregent.rest.health;
 
-import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.Hold;
+import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.rest.health.Finding.Check;
 
@@ -42,12 +43,17 @@ record GenerationChecks(Survey survey, GenerationKey key) {
         if (key.isUnderWay()) {
             return List.of(
                     Finding.notice(Check.GENERATION, "The " + key.kind().description() + " is running", follow()));
-        } else if (!key.nodes(Field.HELD).isEmpty()) {
+        }
+        Optional<Hold> hold = Hold.of(key);
+        if (hold.isPresent()) {
+            String end = hold.get()
+                    .describeEnd(
+                            survey.cycle().orElseThrow().wall(),
+                            survey.cluster().optime().orElse(Lsn.ZERO));
             return List.of(Finding.warning(
                             Check.GENERATION,
-                            "The upgrade is not finished: %s keeps the former version until %s at most"
-                                    .formatted(
-                                            key.text(Field.HELD), Instant.ofEpochSecond(key.number(Field.HELD_UNTIL))),
+                            "The upgrade is not finished: %s keeps the former version %s"
+                                    .formatted(key.text(Field.HELD), end),
                             "Run 'regentctl upgrade --finish', or '--back'")
                     .about(key.text(Field.HELD)));
         }

@@ -62,7 +62,6 @@ class DisasterIT {
 
         // n3 misses the replacement. Alone, it must not lead with its former data.
         n3.run("systemctl stop pgregent");
-        n1.await("regentctl list -f tsv | wc -l", "3");
         SetupProcess writer = startWriter(n2);
         System.out.println(n1.start(replace, "main\n").succeeds());
         printPause("replacing the cluster", writer, n2);

@@ -204,10 +204,16 @@ class MajorUpgradeIT {
         assertThat(cluster.primary()).isSameAs(held);
         assertAllHave(15, 1001);
 
-        // A standby that has not replayed the last WAL must not link its files.
-        n1.sql("SELECT pg_wal_replay_pause()");
+        // A standby that will not have replayed the last WAL must not link its files.
+        n1.run("""
+        echo 'postgresql: {recovery_conf: {recovery_min_apply_delay: 1h}}' >/etc/pgregent/delay.yml
+        kill -HUP $(cat /run/agent.pid)""");
+        n1.awaitTrue("current_setting('recovery_min_apply_delay') = '1h'");
         held.sql("INSERT INTO kept VALUES (-3)");
-        assertThat(n1.run(upgrade + " --no-hold")).contains("n1 could not be upgraded in place");
+        assertThat(n1.run(upgrade + " --no-hold"))
+                .contains("n1 does not stream, or delays its replay, so it will be cloned");
+        n1.run("rm /etc/pgregent/delay.yml; kill -HUP $(cat /run/agent.pid)");
+        n1.awaitTrue("current_setting('recovery_min_apply_delay') = '0'");
         assertAllHave(18, 1002);
 
         // Nor must a held standby that somebody has started meanwhile.
@@ -218,6 +224,48 @@ class MajorUpgradeIT {
         n1.start("regentctl upgrade --finish", "y\ny\n").succeeds();
         n1.run("grep 'has run since the upgrade' /run/agent.log");
         assertAllHave(19, 1002);
+    }
+
+    @Test
+    void theWayBackIsKeptAsConfirmedAndCheckedBeforeItIsTaken() throws Exception {
+        create();
+        Machine n1 = cluster.node(1);
+        Machine n2 = cluster.node(2);
+        Machine n3 = cluster.node(3);
+        n1.run("regentctl edit-config --force -p max_standby_streaming_delay=-1 -p archive_timeout=60");
+        n1.sql("CREATE TABLE report ()");
+        n2.awaitTrue("current_setting('max_standby_streaming_delay') = '-1' AND count(*) = 0 FROM report");
+        n2.start("sudo -u postgres psql -c 'BEGIN; TABLE report; SELECT pg_sleep(3600)'", "");
+        n2.awaitTrue("count(*) = 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+        String started = n1.sql("TRUNCATE report; SELECT pg_postmaster_start_time()");
+
+        SetupProcess upgrade = n1.start("regentctl upgrade --new-version 18 --force --hold n3 --hold-hours 9999", "");
+        upgrade.awaitOutput("Rehearsing");
+        upgrade.awaitOutput("carrying out");
+        upgrade.awaitOutput("n2: waiting until its replay has caught up");
+        assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
+        n2.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+        String upgraded = upgrade.succeeds();
+        System.out.println(upgraded);
+        assertThat(upgraded).contains("n3 keeps the former version until about").doesNotContain("for about 9999 h");
+        n1.await(HEALTH, "n3 keeps the former version until about");
+
+        String back = "regentctl upgrade --back";
+        n1.run("regentctl edit-config --force -p shared_preload_libraries=auto_explain");
+        n3.run("cd /usr/lib/postgresql/15/lib; mv auto_explain.so pg_trgm.so /tmp");
+        n1.await(back + " 2>&1 || true", "auto_explain.*pg_trgm.*Nothing was changed");
+        n3.run("cd /usr/lib/postgresql/15/lib; mv /tmp/pg_trgm.so .; echo damaged >auto_explain.so");
+        assertThat(n1.start(back, "main\n").exitsWith(1)).contains("a trial start has failed", "auto_explain");
+        n3.run("cmp /var/lib/postgresql/15/{ha/global/pg_control,ha.regent-next/pg_control.former}");
+        n1.sql("INSERT INTO kept VALUES (-1)");
+
+        n3.run("mv /tmp/auto_explain.so /usr/lib/postgresql/15/lib");
+        n1.start(back, "main\n").succeeds();
+        assertAllHave(15, 1000);
+
+        // The member key of a stopped agent remains for one ttl.
+        n2.run("systemctl stop pgregent");
+        assertThat(n3.run("regentctl upgrade --new-version 18 --force")).contains("runs PostgreSQL 18");
     }
 
     private static SetupProcess loseIn(String step, Machine primary, Machine operator, String command)

@@ -1,0 +1,69 @@
+package org.pgregent.core.model;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.Optional;
+import org.pgregent.core.model.GenerationKey.Field;
+
+/**
+ * The limits within which a standby keeps the old version after an upgrade, as a way back.
+ *
+ * @param start the position at which the new version began to write WAL
+ * @param maxBytes how much WAL the standby's slot may retain
+ * @param predictedRate the bytes of WAL per second that the check before the upgrade has predicted
+ */
+public record Hold(Instant since, Instant until, Lsn start, long maxBytes, long predictedRate) {
+    /** The first minutes after an upgrade say little about the usual rate of WAL. */
+    private static final Duration SETTLING_TIME = Duration.ofMinutes(15);
+
+    /** Returns empty if no standby is held. */
+    public static Optional<Hold> of(GenerationKey key) {
+        if (key.nodes(Field.HELD).isEmpty()) {
+            return Optional.empty();
+        }
+        return key.generation()
+                .map(generation -> new Hold(
+                        Instant.ofEpochMilli(generation.id()),
+                        Instant.ofEpochSecond(key.number(Field.HELD_UNTIL)),
+                        generation.start().position(),
+                        key.number(Field.HELD_UNTIL_LSN)
+                                - generation.start().position().bytes(),
+                        key.number(Field.HELD_WAL_RATE)));
+    }
+
+    public boolean hasReachedALimit(Instant now, Lsn position) {
+        return now.isAfter(until) || written(position) > maxBytes;
+    }
+
+    /** Returns when the first of the two limits will be reached, if WAL is written as it has been so far. */
+    public Instant expectedEnd(Instant now, Lsn position) {
+        Duration age = Duration.between(since, now);
+        long rate = age.compareTo(SETTLING_TIME) < 0
+                ? Math.max(predictedRate, written(position) / SETTLING_TIME.toSeconds())
+                : written(position) / age.toSeconds();
+        Duration left = expectedDuration(Duration.between(now, until), maxBytes - written(position), rate);
+        return now.plus(left).truncatedTo(ChronoUnit.SECONDS);
+    }
+
+    /** Returns for how long a hold with these limits lasts at this rate of WAL. */
+    public static Duration expectedDuration(Duration maxTime, long maxBytes, long bytesPerSecond) {
+        if (bytesPerSecond <= 0) {
+            return maxTime;
+        }
+        Duration byWal = Duration.ofSeconds(Math.max(0, maxBytes) / bytesPerSecond);
+        return byWal.compareTo(maxTime) < 0 ? byWal : maxTime;
+    }
+
+    /** Returns a phrase that begins with "until". */
+    public String describeEnd(Instant now, Lsn position) {
+        Instant expected = expectedEnd(now, position);
+        return expected.isBefore(until)
+                ? "until about %s, when its slot will have retained %s MB of WAL".formatted(expected, maxBytes >> 20)
+                : "until %s, or for %s MB of WAL".formatted(until, maxBytes >> 20);
+    }
+
+    private long written(Lsn position) {
+        return Math.max(0, position.bytes() - start.bytes());
+    }
+}
