@@ -65,8 +65,8 @@ record UpgradeChecks(Map<Member, Map<String, Object>> results) {
         results.forEach((member, result) -> GenerationDialog.strings(result, "obstacles")
                 .forEach(obstacle -> obstacles.add(member.name() + ": " + obstacle)));
         if (standbys().isEmpty() && results.size() > 1) {
-            obstacles.add(
-                    "no standby streams without a delay, but the new data must be on two nodes: see 'regentctl health'");
+            obstacles.add("no standby streams without a delay, but the new data must be on two nodes:"
+                    + " see 'regentctl health'");
         }
         return obstacles;
     }

@@ -149,7 +149,7 @@ public record GenerationApi(
         return write(cluster, checkedWayBack(cluster, request));
     }
 
-    /** Returns the request to go back. After its point of no return only this node can lead, so that must be certain. */
+    /** Returns the request to go back. After its point of no return only this node can lead, so it is tried first. */
     private GenerationKey checkedWayBack(ClusterView cluster, Map<String, ?> request)
             throws PostgresException, IOException, InterruptedException {
         requireConfirmedGeneration(cluster, request);

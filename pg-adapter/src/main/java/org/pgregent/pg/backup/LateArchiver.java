@@ -190,7 +190,10 @@ final class LateArchiver {
                         statement -> LocalSql.text(statement, "SELECT pg_is_in_recovery()")));
     }
 
-    /** Returns false if the file needs another attempt. A failure proves something only while the archive works for other files. */
+    /**
+     * Returns false if the file needs another attempt. A failure proves something only while the archive works for
+     * other files.
+     */
     private boolean isArchived(String file, String restore, ArchivingServer server, boolean archiverWorks)
             throws IOException, InterruptedException {
         if (isInArchive(file, restore)) {
@@ -218,7 +221,7 @@ final class LateArchiver {
         return false;
     }
 
-    /** Whether PostgreSQL is keeping up with whole segments of a later timeline, which rules out a full or lost archive. */
+    /** Whether PostgreSQL keeps up with the segments of a later timeline, which rules out a full or lost archive. */
     private boolean hasArchivedAfter(String file) throws IOException {
         try (Stream<Path> status = Files.list(wal().resolve("archive_status"))) {
             List<String> later = status.map(entry -> entry.getFileName().toString())
@@ -246,8 +249,8 @@ final class LateArchiver {
     }
 
     /**
-     * Returns the files of former timelines that a recovery needs from the LSN {@code from} on. A segment in which a timeline
-     * ends is incomplete; the next timeline has a copy of it.
+     * Returns the files of former timelines that a recovery needs from the LSN {@code from} on. A segment in
+     * which a timeline ends is incomplete; the next timeline has a copy of it.
      */
     static List<String> inherited(List<PostgresView.HistoryLine> history, long from, long segmentBytes) {
         List<String> files = new ArrayList<>();

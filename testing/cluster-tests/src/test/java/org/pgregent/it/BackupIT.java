@@ -125,8 +125,8 @@ class BackupIT {
         for (int segments = 0; segments < 40; segments += 2) {
             write(n2, 2);
             // The test must not outrun the agent on a busy machine. The disk has room for 32 segments.
-            n2.awaitTrue(
-                    "count(*) < 28 FROM pg_ls_waldir() WHERE size > 1e6 AND name <= pg_walfile_name(pg_current_wal_lsn())");
+            n2.awaitTrue("count(*) < 28 FROM pg_ls_waldir() WHERE size > 1e6"
+                    + " AND name <= pg_walfile_name(pg_current_wal_lsn())");
         }
         assertThat(enabled).contains("unarchived WAL is discarded");
         assertThat(clone).contains("created using the latest backup");
