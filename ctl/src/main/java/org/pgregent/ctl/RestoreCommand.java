@@ -1,6 +1,5 @@
 package org.pgregent.ctl;
 
-import org.pgregent.ctl.client.Member;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -9,6 +8,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RestoreOptions;
 import org.pgregent.pg.backup.BackupList;
 import org.pgregent.pg.backup.RestoredContent;
@@ -146,8 +146,10 @@ final class RestoreCommand extends CtlCommand {
             if (!agent.ask("copy", RestoredContent.class).equals(content)) {
                 throw new CtlException("somebody has restored another copy meanwhile. Nothing was changed");
             }
-            key = GenerationDialog.key(
-                    dialog.ask(agent.member(), "restore", dialog.withMembers(members, Map.of("drain", !noDrain, "highest_timeline", highest))));
+            key = GenerationDialog.key(dialog.ask(
+                    agent.member(),
+                    "restore",
+                    dialog.withMembers(members, Map.of("drain", !noDrain, "highest_timeline", highest))));
         } else if (target.hasTime()) {
             requireSameTime(agent);
         }

@@ -16,6 +16,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ArchiveCommand;
 import org.pgregent.pg.process.Deadline;
@@ -132,18 +133,26 @@ final class LateArchiver {
     private boolean archiveIfMissing(Path path, ArchivingServer server, Observation seen)
             throws IOException, InterruptedException {
         String file = path.getFileName().toString();
-        String restore = seen.restoreCommand(config.get()).orElse(server.restoreCommand());
+        Optional<String> restore = restoreCommand(server, seen);
         return isInArchive(file, restore) || run(server.archiveCommand(), file, path);
     }
 
     /** Many commands fail on a duplicate, and some overwrite it. */
-    private boolean isInArchive(String file, String restore) throws IOException, InterruptedException {
+    private boolean isInArchive(String file, Optional<String> restore) throws IOException, InterruptedException {
         Path fetched = wal().resolve("pgregent.fetched");
         try {
-            return run(restore, file, fetched);
+            return restore.isPresent() && run(restore.get(), file, fetched);
         } finally {
             Files.deleteIfExists(fetched);
         }
+    }
+
+    /** A file in an untrusted repository proves nothing. pgBackRest accepts a duplicate only if it is identical. */
+    private Optional<String> restoreCommand(ArchivingServer server, Observation seen) {
+        if (BackupSettings.forbidRestores(seen.settings().dynamic())) {
+            return Optional.empty();
+        }
+        return Optional.of(seen.restoreCommand(config.get()).orElse(server.restoreCommand()));
     }
 
     private static String historyOf(Observation seen) {
@@ -154,7 +163,7 @@ final class LateArchiver {
     /** Returns whether nothing is left to do. */
     private boolean archiveInherited(ArchivingServer server, Observation seen)
             throws IOException, InterruptedException, PostgresException {
-        String restore = seen.restoreCommand(config.get()).orElse(server.restoreCommand());
+        Optional<String> restore = restoreCommand(server, seen);
         boolean archiverWorks = Files.exists(server.wal().doneMark(historyOf(seen)));
         Timeline first =
                 seen.cluster().generation().map(now -> now.start().timeline()).orElse(new Timeline(1));
@@ -194,7 +203,7 @@ final class LateArchiver {
      * Returns false if the file needs another attempt. A failure proves something only while the archive works for
      * other files.
      */
-    private boolean isArchived(String file, String restore, ArchivingServer server, boolean archiverWorks)
+    private boolean isArchived(String file, Optional<String> restore, ArchivingServer server, boolean archiverWorks)
             throws IOException, InterruptedException {
         if (isInArchive(file, restore)) {
             return true;
@@ -211,7 +220,7 @@ final class LateArchiver {
         } else if (run(server.archiveCommand(), file, wal().resolve(file))) {
             LOG.info("Archived {}, which the former primary had left behind", file);
             return true;
-        } else if (restore.isBlank() && hasArchivedAfter(file) && !failedOnce.add(file)) {
+        } else if (restore.isPresent() && restore.get().isBlank() && hasArchivedAfter(file) && !failedOnce.add(file)) {
             LOG.warn(
                     "archive_command failed for {}, probably because the archive has it."
                             + " With a restore_command, the agent could confirm that",
