@@ -39,6 +39,14 @@ record DrillCheck(RestoredCopy copy) {
         client("pg_amcheck", "--all", "--install-missing=pg_catalog", "--heapallindexed");
     }
 
+    /** With a short timeout, the owner of a database could make every drill fail. */
+    private String options() throws PostgresException {
+        int version = PgVersions.ofDataDirectory(copy.data());
+        return OPTIONS + " -c idle_in_transaction_session_timeout=0"
+                + (version >= 14 ? " -c idle_session_timeout=0" : "")
+                + (version >= 17 ? " -c transaction_timeout=0" : "");
+    }
+
     /** Returns the URIs that the program has printed. */
     private List<String> client(String program, String... arguments) throws PostgresException, InterruptedException {
         List<String> command =
@@ -51,7 +59,7 @@ record DrillCheck(RestoredCopy copy) {
                 uris.add(line);
             }
         };
-        Commands.run(command, Map.of("PGOPTIONS", OPTIONS), Deadline.in(Repository.UNLIMITED), collector)
+        Commands.run(command, Map.of("PGOPTIONS", options()), Deadline.in(Repository.UNLIMITED), collector)
                 .orThrow();
         return uris;
     }

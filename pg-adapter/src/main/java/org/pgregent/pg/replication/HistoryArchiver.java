@@ -6,8 +6,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.ArchiveCommand;
+import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
@@ -26,6 +29,11 @@ public final class HistoryArchiver implements AutoCloseable {
     private static final Duration RETRY_TIMEOUT = Duration.ofHours(1);
     private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration FILE_TIMEOUT = Duration.ofMinutes(1);
+
+    /** With {@code regentctl backup}, the server has no restore_command, but it follows from the archive_command. */
+    private static final Pattern PGBACKREST_PUSH = Pattern.compile("(pgbackrest '?--config=.*) archive-push %p");
+
+    private static final int PGBACKREST_NOT_FOUND = 1;
 
     /** Selects the timeline, archive_command and restore_command. Returns no row on a standby or without archiving. */
     private static final String SETTINGS = "SELECT concat_ws(E'\\n', (pg_control_checkpoint()).timeline_id,"
@@ -87,7 +95,7 @@ public final class HistoryArchiver implements AutoCloseable {
                 return false;
             }
             for (String name : names) {
-                if (!isInArchive(name, settings[2]) && !run(settings[1], name, "pg_wal/" + name)) {
+                if (!isInArchive(name, settings[1], settings[2]) && !run(settings[1], name, "pg_wal/" + name)) {
                     LOG.warn(
                             "archive_command failed for {}. If the archive lacks this file, a recovery from it needs"
                                     + " recovery_target_timeline = '{}' to reach the present timeline",
@@ -104,11 +112,18 @@ public final class HistoryArchiver implements AutoCloseable {
         }
     }
 
-    /** Checks with restore_command whether the archive has the file, because archive_command might overwrite it. */
-    private boolean isInArchive(String name, String restoreCommand)
+    /** Checks whether the archive has the file, because archive_command might overwrite it, as pgBackRest does. */
+    private boolean isInArchive(String name, String archiveCommand, String restoreCommand)
             throws IOException, PostgresException, InterruptedException {
         String copy = "pg_wal/" + name + ".asked";
         try {
+            Matcher pgBackRest = PGBACKREST_PUSH.matcher(archiveCommand);
+            if (pgBackRest.matches()) {
+                String get = pgBackRest.group(1) + " archive-get %f %p";
+                Commands.Result result = ArchiveCommand.run(get, dataDir, name, copy, Deadline.in(FILE_TIMEOUT));
+                return result.exitCode() != PGBACKREST_NOT_FOUND
+                        && result.orThrow().isSuccess();
+            }
             return !restoreCommand.isBlank() && run(restoreCommand, name, copy);
         } finally {
             Files.deleteIfExists(dataDir.resolve(copy));

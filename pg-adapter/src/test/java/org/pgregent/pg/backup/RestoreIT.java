@@ -2,6 +2,7 @@ package org.pgregent.pg.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -67,6 +68,20 @@ class RestoreIT {
         // Without the first segment of timeline 2, PostgreSQL would go on with the abandoned commits.
         server.shell("rm $(ls repository/archive/main/*/00000002*/* | head -1)");
         assertThat(server.restore(Map.of("to", "latest", "accept_gap", true))).startsWith("done");
+        assertThat(server.ordersOfCopy()).isEqualTo("{1}");
+    }
+
+    @Test
+    void aPromotionThatSkipsATimelineLeavesItsCommitsRestorable() throws Exception {
+        server.restartAfter("cp -a data first; cp -a data second");
+        server.promote("first", 2);
+        server.archiveOrder(1);
+        server.promote("second", 3);
+        server.node.sql("CHECKPOINT");
+        Path placeholder = server.node.dataDir().resolve("pg_wal/archive_status/00000002.history.done");
+        PgFixture.await("the archiving of the placeholder", () -> Files.exists(placeholder));
+
+        assertThat(server.restore(Map.of("to", "latest", "timeline", 2))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
@@ -158,6 +173,7 @@ class RestoreIT {
         server.node.sql("CREATE DATABASE \"host=a b'ü\"");
         server.node.sql("""
                 CREATE EXTENSION amcheck SCHEMA public;
+                ALTER DATABASE template1 SET idle_session_timeout = 1;
                 CREATE USER mallory;
                 GRANT CREATE ON SCHEMA public TO mallory;
                 SET ROLE mallory;
