@@ -131,9 +131,12 @@ class HangingArchiveIT {
         a.postgres.startReplica(archiving, Optional.of(b.upstream()), LONG);
         await("streaming", () -> a.view().isStreaming());
 
+        // A command that was killed has left the beginning of the file.
+        Files.write(archive.resolve(segment), Arrays.copyOf(content, 8192));
         Files.delete(hangs);
         try (Backups backups = a.postgres.backups((member, request, timeout) -> Map.of())) {
-            backups.update(new Observation(a.config.name(), ClusterView.UNKNOWN, a.view(), archiving));
+            backups.update(new Observation(
+                    a.config.name(), ClusterView.UNKNOWN, a.view(), restoring("cp " + archive + "/%f %p")));
             await(
                     "the segment is archived",
                     () -> archive.resolve(segment).toFile().length() == content.length);

@@ -142,7 +142,8 @@ final class ArchiveKeeper implements AutoCloseable {
             if (!server.standby() && server.usesOwnRepository(seen, config.get())) {
                 overflow.protectDisk(server, WhenDiskFull.of(seen.settings().dynamic()), DiskSpace.of(wal()));
             }
-            if (isOpenPrimary(server, seen)) {
+            // A backup that fails leaves a history file too, so for our own backups only the repository counts.
+            if (isOpenPrimary(server, seen) && seen.backup().isEmpty()) {
                 noteBackups();
             }
         } catch (SQLException e) {

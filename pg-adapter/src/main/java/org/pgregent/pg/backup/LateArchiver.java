@@ -111,6 +111,8 @@ final class LateArchiver {
         if (system.isEmpty() || !nextSpoolAttempt.hasPassed()) {
             return;
         }
+        boolean hasNoRestoreCommand =
+                restoreCommand(server, seen).filter(String::isBlank).isPresent();
         for (Path copy : new WalSpool(config.get()).files(system.get())) {
             String file = copy.getFileName().toString();
             // Many commands fail on a duplicate. This is read first, so that a failure is not older than the answer.
@@ -120,7 +122,7 @@ final class LateArchiver {
             records.learnFrom(seen.cluster(), Instant.now());
             if (archived) {
                 LOG.info("The archive now has {}, which this node had kept as a former primary", file);
-            } else if (leaderHasPassedIt && !records.hasGap() && !server.usesOwnRepository(seen, config.get())) {
+            } else if (leaderHasPassedIt && !records.hasGap() && hasNoRestoreCommand) {
                 LOG.warn("archive_command failed for {}, probably because the leader has archived it", file);
             } else {
                 nextSpoolAttempt = Deadline.in(RETRY_INTERVAL);
@@ -134,14 +136,22 @@ final class LateArchiver {
             throws IOException, InterruptedException {
         String file = path.getFileName().toString();
         Optional<String> restore = restoreCommand(server, seen);
-        return isInArchive(file, restore) || run(server.archiveCommand(), file, path);
+        return isInArchive(path, restore) || run(server.archiveCommand(), file, path);
     }
 
     /** Many commands fail on a duplicate, and some overwrite it. */
-    private boolean isInArchive(String file, Optional<String> restore) throws IOException, InterruptedException {
+    private boolean isInArchive(Path own, Optional<String> restore) throws IOException, InterruptedException {
         Path fetched = wal().resolve("pgregent.fetched");
         try {
-            return restore.isPresent() && run(restore.get(), file, fetched);
+            String file = own.getFileName().toString();
+            if (restore.isEmpty() || !run(restore.get(), file, fetched)) {
+                return false;
+            }
+            boolean isTruncated = fetched.toFile().length() < own.toFile().length();
+            if (isTruncated) {
+                LOG.warn("The archive has only a part of {}. If this message recurs, delete that part", file);
+            }
+            return !isTruncated;
         } finally {
             Files.deleteIfExists(fetched);
         }
@@ -205,7 +215,7 @@ final class LateArchiver {
      */
     private boolean isArchived(String file, Optional<String> restore, ArchivingServer server, boolean archiverWorks)
             throws IOException, InterruptedException {
-        if (isInArchive(file, restore)) {
+        if (isInArchive(wal().resolve(file), restore)) {
             return true;
         }
         if (Files.notExists(wal().resolve(file))) {

@@ -132,12 +132,18 @@ final class PendingWalArchiver {
             int count = missing.size();
             LOG.info("Archiving {} WAL file(s) that PostgreSQL did not archive before it stopped", count);
             String command = command(deadline);
+            Deadline inAHurry = deadline.atMost(patience.total());
             try {
-                lastError = archive(missing, command, patience.withoutProgress(), deadline.atMost(patience.total()));
+                lastError = archive(missing, command, patience.withoutProgress(), inAHurry);
             } catch (PostgresException e) {
                 lastError = String.valueOf(e.getMessage());
             }
+            boolean wasCutShort = inAHurry.hasPassed() && !deadline.hasPassed();
             setAside(missing, lastError);
+            // This may be the last copy of the files that did not fit, so the node waits while the archive takes them.
+            if (wasCutShort && !missing.isEmpty()) {
+                lastError = archive(missing, command, patience.withoutProgress(), deadline);
+            }
         } catch (PostgresException e) {
             lastError = e.getMessage();
         }

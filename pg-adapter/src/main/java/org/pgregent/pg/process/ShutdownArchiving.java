@@ -19,10 +19,11 @@ final class ShutdownArchiving {
     /** For how long after the checkpoint the archiver may begin further files. */
     private static final Duration LAST_FILE = Duration.ofSeconds(3);
 
-    /** A command that works should get to finish, because a killed one can leave half a file in the archive. */
+    /** The time for a command that can be killed at any moment, as pgBackRest can. */
     private static final Duration COMMAND = Duration.ofSeconds(4);
 
-    private static final Duration ARCHIVER_EXIT = LAST_FILE.plus(COMMAND).plusSeconds(1);
+    /** Another command that is merely slow must get to finish, or it could leave half a file in the archive. */
+    private static final Duration UNKNOWN_COMMAND = Duration.ofSeconds(20);
 
     private final long postmaster;
     private final ControlData controlData;
@@ -62,12 +63,16 @@ final class ShutdownArchiving {
             // After SIGTERM, the archiver completes its present file and begins no other.
             archiver.handle().destroy();
         }
-        if (archiving.isOverdue(archiver.command(), COMMAND)) {
+        Optional<ProcessHandle> command = archiver.command();
+        boolean isUnknown = command.filter(shell -> !ProcFs.title(shell.pid()).contains(" archive-push "))
+                .isPresent();
+        Duration limit = isUnknown ? UNKNOWN_COMMAND : COMMAND;
+        if (archiving.isOverdue(command, limit)) {
             LOG.warn("Killing archive_command, because it holds up the shutdown. The WAL is kept and archived later");
             archiver.killCommand();
         }
         // An archive_library hangs inside the archiver. The postmaster reacts to this kill by ending all processes.
-        if (sinceCheckpoint.compareTo(ARCHIVER_EXIT) >= 0 && !hasWalSender()) {
+        if (sinceCheckpoint.compareTo(LAST_FILE.plus(limit).plusSeconds(1)) >= 0 && !hasWalSender()) {
             LOG.warn("Killing the archiver, because it holds up the shutdown. The WAL is kept and archived later");
             archiver.killCommand();
             archiver.handle().destroyForcibly();

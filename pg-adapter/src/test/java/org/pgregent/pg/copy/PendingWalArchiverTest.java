@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -64,6 +65,10 @@ class PendingWalArchiverTest {
     }
 
     private void archive(String mode, String command, Duration timeout) throws Exception {
+        archive(PostgresSettings.NONE, mode, command, timeout);
+    }
+
+    private void archive(PostgresSettings settings, String mode, String command, Duration timeout) throws Exception {
         for (Map.Entry<String, String> setting : Map.of(
                         "archive_mode", mode, "archive_command", command, "archive_library", "")
                 .entrySet()) {
@@ -77,7 +82,7 @@ class PendingWalArchiverTest {
                         data,
                         data.resolve("postgresql.conf"),
                         noRoom -> List.of())
-                .archive(PostgresSettings.NONE, Deadline.in(timeout));
+                .archive(settings, Deadline.in(timeout));
     }
 
     private List<String> status() throws Exception {
@@ -91,6 +96,15 @@ class PendingWalArchiverTest {
                 .filter(event -> event.getLevel() == ch.qos.logback.classic.Level.WARN)
                 .map(ILoggingEvent::getFormattedMessage)
                 .toList();
+    }
+
+    @Test
+    void aSlowRepositoryStillGetsTheFilesThatCannotBeKept() throws Exception {
+        ready(FIRST, SECOND);
+        PostgresSettings ownBackups =
+                new PostgresSettings(new TreeMap<>(), Map.of("backup", Map.of("id", "r1")), List.of());
+        archive(ownBackups, "on", "sleep 2; cp %p '" + archive + "/%f'", PgFixture.LONG);
+        assertThat(archive.resolve(SECOND)).hasContent(SECOND);
     }
 
     @Test
