@@ -110,9 +110,9 @@ final class PgServer {
         boolean watched = !view.isPrimary()
                 && !view.isStreaming()
                 && RestoreTimeout.isWrapped(files.value("restore_command").orElse(""));
-        // A restarted agent applies no settings to a server that is still starting, so the default counts until then.
-        PostgresSettings settings = applied.orElse(PostgresSettings.NONE);
-        restoreTimeout.enforce(view, watched ? RestoreTimeout.of(settings) : Optional.empty());
+        // A restarted agent applies no settings to a server that is still starting, so it does not know the limit yet.
+        Optional<Duration> limit = applied.map(RestoreTimeout::of).orElse(Optional.of(Duration.ofMinutes(1)));
+        restoreTimeout.enforce(view, watched ? limit : Optional.empty());
     }
 
     /** Notes a change of the local configuration, so that PostgreSQL's files count as outdated until rewritten. */

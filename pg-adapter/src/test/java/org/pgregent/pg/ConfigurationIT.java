@@ -32,7 +32,6 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.pg.config.PgConfig;
-import org.pgregent.pg.process.RestoreTimeout;
 import org.slf4j.LoggerFactory;
 
 /**
@@ -271,7 +270,7 @@ class ConfigurationIT {
         node.postgres.stop(StopMode.FAST, LONG);
         node.postgres.startReplica(settings, Optional.empty(), LONG);
         assertThat(node.query("SHOW work_mem")).isEqualTo("3MB");
-        assertThat(node.query("SHOW restore_command")).isEqualTo(RestoreTimeout.wrap("false"));
+        assertThat(node.query("SHOW restore_command")).isEqualTo("false");
         assertThat(configDir.resolve("pg_hba.conf")).content().contains("# of replicas");
         assertThat(configDir.resolve("pg_ident.conf")).content().contains("of_all me you");
         assertThat(node.view().configuration()).contains(settings.fingerprint());

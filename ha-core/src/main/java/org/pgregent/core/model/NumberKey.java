@@ -26,7 +26,7 @@ public record NumberKey(String path, long fallback, long min, long max) {
     public static final NumberKey MEMBER_SLOTS_TTL = new NumberKey("member_slots_ttl", 1800, 0, MAX_SECONDS);
     public static final NumberKey PG_CTL_TIMEOUT = new NumberKey("postgresql.pg_ctl_timeout", 60, 0, 86_400);
     public static final NumberKey RESTORE_COMMAND_TIMEOUT =
-            new NumberKey("postgresql.restore_command_timeout", 10, 0, 86_400);
+            new NumberKey("postgresql.restore_command_timeout", 0, 0, 86_400);
     public static final NumberKey FAILOVER_PRIORITY =
             new NumberKey("tags.failover_priority", 1, Integer.MIN_VALUE, Integer.MAX_VALUE);
     public static final NumberKey SYNC_PRIORITY =

@@ -15,7 +15,6 @@ import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.ConfigCheck.Limit;
 import org.pgregent.pg.config.ConfigCheck.ParameterError;
 import org.pgregent.pg.config.PgConfigFiles.RunAs;
-import org.pgregent.pg.process.RestoreTimeout;
 
 class ConfigPlanTest {
 
@@ -119,7 +118,7 @@ class ConfigPlanTest {
         assertThat(plan(Map.of(), Map.of("recovery_conf", own), RunAs.PRIMARY).recovery())
                 .isEmpty();
         assertThat(plan(Map.of(), Map.of("recovery_conf", own), STANDBY).recovery())
-                .containsEntry("restore_command", RestoreTimeout.wrap("cp '%f'"))
+                .containsEntry("restore_command", "cp '%f'")
                 .containsEntry("recovery_min_apply_delay", "5min")
                 .containsEntry("recovery_target_time", "")
                 .containsEntry("recovery_target_timeline", "latest")
@@ -205,11 +204,11 @@ class ConfigPlanTest {
 
     @Test
     void noRestoreCommandReadsAnUntrustedRepository() {
-        assertThat(restoreCommandWith(Map.of("id", "r1"))).isEqualTo(RestoreTimeout.wrap("fetch"));
+        assertThat(restoreCommandWith(Map.of("id", "r1"))).isEqualTo("fetch");
         assertThat(restoreCommandWith(Map.of("id", "r1", "trusted", false))).isEmpty();
         assertThat(restoreCommandWith(Map.of("id", "r1", "trusted", "perhaps"))).isEmpty();
         // Without a repository, the command reads an archive of the operator's own.
-        assertThat(restoreCommandWith(Map.of("trusted", false))).isEqualTo(RestoreTimeout.wrap("fetch"));
+        assertThat(restoreCommandWith(Map.of("trusted", false))).isEqualTo("fetch");
     }
 
     private String restoreCommandWith(Map<String, Object> backup) {

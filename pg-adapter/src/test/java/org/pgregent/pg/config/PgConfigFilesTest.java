@@ -53,8 +53,7 @@ class PgConfigFilesTest {
     @Test
     void rendersAStandbysFile() throws Exception {
         PgConfigFiles.RunAs role = PgConfigFiles.RunAs.standbyOf(Optional.of(LEADER));
-        Map<String, Object> dynamic =
-                Map.of("restore_command_timeout", 0, "recovery_conf", Map.of("restore_command", "cp '%f'"));
+        Map<String, Object> dynamic = Map.of("recovery_conf", Map.of("restore_command", "cp '%f'"));
         PostgresSettings settings = new PostgresSettings(new TreeMap<>(), dynamic, List.of());
         ConfigPlan all = ConfigPlan.of(settings, config, role, 15);
         ConfigPlan plan = new ConfigPlan(

@@ -182,7 +182,6 @@ class LoginBadDaysIT {
                 harness.edit(node, config -> {
                     var postgresql = ClusterHarness.section(config, "postgresql");
                     postgresql.put("pre_promote", "touch " + hold);
-                    postgresql.put("restore_command_timeout", 0);
                     postgresql.put(
                             "recovery_conf",
                             Map.of("restore_command", "while test -e " + hold + "; do sleep 1; done; false"));

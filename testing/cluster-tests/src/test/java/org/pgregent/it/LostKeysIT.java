@@ -257,7 +257,6 @@ class LostKeysIT {
             harness.edit(primary, config -> {
                 Map<String, Object> postgresql = ClusterHarness.section(config, "postgresql");
                 postgresql.put("recovery_conf", Map.of("restore_command", slowStart));
-                postgresql.put("restore_command_timeout", 0);
                 postgresql.put("bin_dir", waldump.getParent().toString());
                 return config;
             });
