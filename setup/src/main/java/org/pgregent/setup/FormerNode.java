@@ -106,7 +106,7 @@ final class FormerNode {
 
     /** Throws unless one of the inviter's recoveries has removed this node, and the operator agrees to erase it. */
     void confirm(List<QuorumRecovery> ofInviter) throws IOException, CtlException, InterruptedException {
-        List<QuorumRecovery> own = records.history();
+        List<QuorumRecovery> own = records.history(quorumSecret);
         RecoveryNotice notice = ofInviter.stream()
                 .filter(recovery -> hasRemovedThisNode(recovery, own))
                 .map(QuorumRecovery::notice)

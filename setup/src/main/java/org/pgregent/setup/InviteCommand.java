@@ -41,8 +41,9 @@ public final class InviteCommand extends SetupCommand {
             throw new SetupException(
                     "a witness does not have the database passwords: run 'regent invite' on another node");
         }
+        String quorumSecret = text(config, "zookeeper.embedded.secret");
         RecoveryRecords records = RecoveryRecords.of(config);
-        Optional<RecoveryNotice> removal = records.removal(text(config, "zookeeper.embedded.secret"));
+        Optional<RecoveryNotice> removal = records.removal(quorumSecret);
         if (removal.isPresent()) {
             throw new SetupException("'regent recover' has removed this node: run this command on "
                     + removal.get().survivor());
@@ -65,7 +66,7 @@ public final class InviteCommand extends SetupCommand {
                         .cluster(Optional.empty(), Optional.empty())
                         .config()
                         .ifPresent(shared -> invitation.requireFitFor(new DynamicConfig(shared.document())));
-                invitation.passOn(records.history());
+                invitation.passOn(records.history(quorumSecret));
                 Node node = invitation
                         .gather(1, endpoints, candidate -> {
                             if (!isListed(candidate, before)

@@ -91,7 +91,7 @@ public final class RecoverCommand extends SetupCommand {
 
         Terminal terminal = Terminal.ofProcess();
         RecoveryRecords records = RecoveryRecords.of(config);
-        List<QuorumRecovery> history = new ArrayList<>(records.history());
+        List<QuorumRecovery> history = new ArrayList<>(records.history(text(config, SECRET)));
         records.removal(text(config, SECRET))
                 .ifPresent(notice -> terminal.println(
                         "The cluster was ALREADY RECOVERED on %s at %s. Go on only if that cluster is lost too."
@@ -115,7 +115,7 @@ public final class RecoverCommand extends SetupCommand {
         allowWrites(config, server, held);
         // The notice goes first, because nobody can sign it once the former secret is gone.
         RecoveryNotice notice = RecoveryProof.sign(
-                text(config, SECRET), new NodeName(name), Instant.now().truncatedTo(ChronoUnit.SECONDS));
+                text(config, SECRET), new NodeName(name), own.id(), Instant.now().truncatedTo(ChronoUnit.SECONDS));
         history.add(new QuorumRecovery(notice, apiUrls(others, evidence), system, usedTimeline));
         records.save(history);
         NodeRotation.eraseQuorum(config, Optional.empty());

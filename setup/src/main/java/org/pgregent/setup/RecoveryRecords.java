@@ -25,8 +25,25 @@ record RecoveryRecords(Path directory) {
         return new RecoveryRecords(Path.of(SetupCommand.text(config, "zookeeper.embedded.data_dir")));
     }
 
-    /** Returns the recoveries that have led to this quorum, oldest first. */
-    List<QuorumRecovery> history() throws IOException, InterruptedException {
+    /**
+     * Returns the recoveries that have led to the quorum with this secret, oldest first. One that is signed with it was
+     * interrupted, and does not count.
+     */
+    List<QuorumRecovery> history(String quorumSecret) throws IOException, InterruptedException {
+        return recorded().stream()
+                .filter(recovery -> !RecoveryProof.isSignedWith(quorumSecret, recovery.notice()))
+                .toList();
+    }
+
+    /** After a change of the secret, an interrupted recovery would pass for a completed one. */
+    void forgetInterrupted(String quorumSecret) throws IOException, InterruptedException {
+        List<QuorumRecovery> completed = history(quorumSecret);
+        if (!completed.equals(recorded())) {
+            save(completed);
+        }
+    }
+
+    private List<QuorumRecovery> recorded() throws IOException, InterruptedException {
         return read(RecoveryJson.HISTORY_FILE, RecoveryJson::parseHistory).orElse(List.of());
     }
 

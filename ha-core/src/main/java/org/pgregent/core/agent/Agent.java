@@ -116,7 +116,7 @@ public final class Agent implements AutoCloseable {
         this.failsafe = new FailsafeKeeper(() -> this.local, ports.failsafe(), ports.clock(), ports.waker());
         this.requests = new PendingRequests(ports.waker());
         PostgresTasks work = new PostgresTasks(ports.postgres(), ports.scripts(), tasks, lease, ports.clock(), check);
-        this.recoveries = new RecoveryWatch(local, ports);
+        this.recoveries = new RecoveryWatch(local, ports.recoveries(), ports.clock(), ports.waker());
         this.membershipRecord = new MembershipRecord(ports.postgres(), layout.base(), recoveries);
         this.evidence = new EvidenceKeeper(ports.postgres(), layout.base());
         this.nodeReader = new NodeReader(

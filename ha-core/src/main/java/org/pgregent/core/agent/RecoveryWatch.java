@@ -8,6 +8,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.ConcurrentHashMap;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -31,6 +32,13 @@ public final class RecoveryWatch {
 
     private static final Logger LOG = LoggerFactory.getLogger(RecoveryWatch.class);
 
+    /**
+     * One query to each of some agents.
+     *
+     * @param number tells the late answers of an abandoned round from those of the current one
+     */
+    private record Round(long number, Set<String> urls) {}
+
     private final LocalNode local;
     private final Optional<Recoveries> port;
     private final Clock clock;
@@ -42,22 +50,32 @@ public final class RecoveryWatch {
 
     private final Set<String> pendingUrls = new TreeSet<>();
     private final Map<String, RecoveryReport> reportsByUrl = new TreeMap<>();
+    private final Set<Integer> ignoredServers = ConcurrentHashMap.newKeySet();
     private Optional<Long> queriedNanos = Optional.empty();
+    private long roundNumber;
     private long withoutDcsNanos;
+    private boolean reachedDcs;
     private boolean checked;
     private boolean postgresStopped;
     private Optional<RecoveryNotice> removedBy;
     private volatile boolean saveFailed;
 
-    RecoveryWatch(LocalNode local, Ports ports) {
+    RecoveryWatch(LocalNode local, Optional<Recoveries> port, Clock clock, Runnable waker) {
         this.local = local;
-        this.port = ports.recoveries();
-        this.clock = ports.clock();
-        this.waker = ports.waker();
-        this.history = port.map(Recoveries::history).orElse(List.of());
+        this.port = port;
+        this.clock = clock;
+        this.waker = waker;
+        this.history = port.map(RecoveryWatch::completedRecoveries).orElse(List.of());
         this.checked = port.isEmpty();
         // A notice counts for as long as this node has the secret with which it was signed.
         this.removedBy = port.flatMap(files -> files.savedRemoval().filter(files::replacesOwnQuorum));
+    }
+
+    /** A recovery that was interrupted before it replaced the secret has left a notice that would stop all nodes. */
+    private static List<QuorumRecovery> completedRecoveries(Recoveries files) {
+        return files.history().stream()
+                .filter(recovery -> !files.replacesOwnQuorum(recovery.notice()))
+                .toList();
     }
 
     public synchronized RecoveryView view() {
@@ -93,6 +111,9 @@ public final class RecoveryWatch {
         if (report.state() == RecoveryReport.State.STOPPED) {
             return Optional.of(Returned.STOPPED);
         }
+        if (report.state() == RecoveryReport.State.UNSUPPORTED) {
+            return Optional.of(Returned.CANNOT_STOP);
+        }
         if (!ownNotices().containsAll(report.notices())) {
             return Optional.of(Returned.RECOVERED_TOO);
         }
@@ -113,23 +134,27 @@ public final class RecoveryWatch {
         if (saveFailed) {
             view().removedBy().ifPresent(this::save);
         }
-        for (String url : beginRound(knownMembers, cluster, settings)) {
-            port.get().query(url, settings.retryTimeout(), report -> answered(url, report));
+        Round round = beginRound(knownMembers, cluster, settings);
+        for (String url : round.urls()) {
+            port.get().query(url, settings.retryTimeout(), report -> answered(round, url, report));
         }
     }
 
-    private synchronized Set<String> beginRound(
-            Map<String, String> knownMembers, ClusterView cluster, Settings settings) {
+    private synchronized Round beginRound(Map<String, String> knownMembers, ClusterView cluster, Settings settings) {
         long now = clock.monotonicNanos();
         members.putAll(knownMembers);
         members.remove(local.name().value());
-        if (queriedNanos.isEmpty() || !cluster.reachable()) {
+        // Earlier queries may have failed only because the network was not up, so they do not count as the check.
+        boolean beginsCheck = cluster.reachable() && !reachedDcs;
+        reachedDcs |= beginsCheck;
+        if (beginsCheck || !cluster.reachable()) {
             withoutDcsNanos = now;
         }
         boolean due = queriedNanos.isEmpty()
                 || now - queriedNanos.get() >= settings.retryTimeout().toNanos();
-        if (!due || !pendingUrls.isEmpty() || removedBy.isPresent()) {
-            return Set.of();
+        boolean begins = beginsCheck || (due && pendingUrls.isEmpty());
+        if (!begins || removedBy.isPresent()) {
+            return new Round(roundNumber, Set.of());
         }
         Set<String> urls = new TreeSet<>(members.values());
         history.forEach(recovery -> urls.addAll(recovery.removed().values()));
@@ -139,31 +164,51 @@ public final class RecoveryWatch {
                     .ifPresent(urls::remove));
         }
         reportsByUrl.keySet().retainAll(urls);
+        pendingUrls.clear();
         pendingUrls.addAll(urls);
         queriedNanos = Optional.of(now);
-        checked |= urls.isEmpty();
-        return urls;
+        checked |= reachedDcs && urls.isEmpty();
+        roundNumber++;
+        return new Round(roundNumber, urls);
     }
 
-    private void answered(String url, Optional<RecoveryReport> report) {
+    /** A node that {@code remove-node} has removed still has the secret, but no longer speaks for the cluster. */
+    private boolean removesThisNode(RecoveryNotice notice) {
+        Recoveries files = port.orElseThrow();
+        if (!files.replacesOwnQuorum(notice)) {
+            return false;
+        }
+        boolean hasLeft = files.hasLeftQuorum(notice.serverId());
+        if (hasLeft && ignoredServers.add(notice.serverId())) {
+            LOG.warn(
+                    "Ignoring 'regent recover' on {}, because that node was removed from this cluster."
+                            + " It may be a primary: stop it, and keep the clients away from it",
+                    notice.survivor());
+        }
+        return !hasLeft;
+    }
+
+    private void answered(Round round, String url, Optional<RecoveryReport> report) {
         Optional<RecoveryNotice> removal = report.stream()
                 .flatMap(answer -> answer.notices().stream())
-                .filter(port.orElseThrow()::replacesOwnQuorum)
+                .filter(this::removesThisNode)
                 .findFirst();
         boolean isNewRemoval;
-        boolean endsFirstRound;
+        boolean endsCheck;
         synchronized (this) {
             isNewRemoval = removal.isPresent() && removedBy.isEmpty();
             if (isNewRemoval) {
                 removedBy = removal;
             }
-            report.ifPresentOrElse(answer -> reportsByUrl.put(url, answer), () -> reportsByUrl.remove(url));
-            pendingUrls.remove(url);
-            endsFirstRound = !checked && pendingUrls.isEmpty();
-            checked |= endsFirstRound;
+            if (round.number() == roundNumber) {
+                report.ifPresentOrElse(answer -> reportsByUrl.put(url, answer), () -> reportsByUrl.remove(url));
+                pendingUrls.remove(url);
+            }
+            endsCheck = !checked && reachedDcs && pendingUrls.isEmpty();
+            checked |= endsCheck;
         }
         // The HA loop is woken first, so that a slow disk cannot delay the stop.
-        if (isNewRemoval || endsFirstRound) {
+        if (isNewRemoval || endsCheck) {
             waker.run();
         }
         if (isNewRemoval) {

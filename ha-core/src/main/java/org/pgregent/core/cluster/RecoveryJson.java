@@ -28,8 +28,11 @@ public final class RecoveryJson {
     private RecoveryJson() {}
 
     public static Map<String, Object> fields(RecoveryNotice notice) {
-        return Json.ordered(
-                "survivor", notice.survivor().value(), "time", notice.time().toString(), "proof", notice.proof());
+        Map<String, Object> fields =
+                Json.ordered("survivor", notice.survivor().value(), "server_id", notice.serverId());
+        fields.put("time", notice.time().toString());
+        fields.put("proof", notice.proof());
+        return fields;
     }
 
     public static Map<String, Object> fields(RecoveryReport report) {
@@ -79,6 +82,7 @@ public final class RecoveryJson {
     private static RecoveryNotice notice(Map<?, ?> fields) {
         return new RecoveryNotice(
                 new NodeName(as(String.class, fields.get("survivor"))),
+                as(Number.class, fields.get("server_id")).intValue(),
                 Instant.parse(as(String.class, fields.get("time"))),
                 as(String.class, fields.get("proof")));
     }

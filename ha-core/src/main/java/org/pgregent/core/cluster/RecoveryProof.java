@@ -20,20 +20,21 @@ public final class RecoveryProof {
 
     private RecoveryProof() {}
 
-    public static RecoveryNotice sign(String quorumSecret, NodeName survivor, Instant time) {
+    public static RecoveryNotice sign(String quorumSecret, NodeName survivor, int serverId, Instant time) {
         try {
             Mac mac = Mac.getInstance(ALGORITHM);
             // The prefix keeps these signatures apart from those that the quorum's servers make with the same secret.
             mac.init(new SecretKeySpec(bytes("regent recover " + quorumSecret), ALGORITHM));
-            byte[] signature = mac.doFinal(bytes(time + " " + survivor));
-            return new RecoveryNotice(survivor, time, HexFormat.of().formatHex(signature));
+            byte[] signature = mac.doFinal(bytes(time + " " + serverId + " " + survivor));
+            return new RecoveryNotice(survivor, serverId, time, HexFormat.of().formatHex(signature));
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("this JDK lacks " + ALGORITHM, e);
         }
     }
 
     public static boolean isSignedWith(String quorumSecret, RecoveryNotice notice) {
-        String expected = sign(quorumSecret, notice.survivor(), notice.time()).proof();
+        String expected = sign(quorumSecret, notice.survivor(), notice.serverId(), notice.time())
+                .proof();
         // Constant-time comparison, against timing attacks.
         return MessageDigest.isEqual(bytes(expected), bytes(notice.proof()));
     }

@@ -12,7 +12,9 @@ public record RecoveryReport(String scope, NodeName name, State state, List<Reco
         ACTIVE,
         /** A recovery has removed the node, but its PostgreSQL has not stopped yet. */
         STOPPING,
-        STOPPED
+        STOPPED,
+        /** The agent answers, but is too old to know of recoveries. */
+        UNSUPPORTED
     }
 
     public RecoveryReport {

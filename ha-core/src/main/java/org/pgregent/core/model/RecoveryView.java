@@ -7,7 +7,7 @@ import java.util.Optional;
 /**
  * This node's knowledge of the runs of {@code regent recover}.
  *
- * @param checked whether all known members have been queried for a recovery since the agent started
+ * @param checked whether all known members have been queried for a recovery since the agent first reached the DCS
  * @param removedBy the recovery that has replaced this node's quorum
  * @param history the recoveries that have led to this node's quorum
  * @param returned the machines that those recoveries have removed, and whose agents answer again
@@ -24,6 +24,8 @@ public record RecoveryView(
         /** The machine reports a recovery of its own. */
         RECOVERED_TOO,
         RUNNING,
+        /** The agent is too old to obey a notice. */
+        CANNOT_STOP,
         STOPPED
     }
 

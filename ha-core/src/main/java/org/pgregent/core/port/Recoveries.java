@@ -18,6 +18,9 @@ public interface Recoveries {
     /** Whether the notice was signed with the secret of this node's quorum. */
     boolean replacesOwnQuorum(RecoveryNotice notice);
 
+    /** Whether this node knows that its quorum has removed the server with this ID. Reads from the disk. */
+    boolean hasLeftQuorum(int serverId);
+
     /** Returns the notice that an earlier agent has saved. Does not block. */
     Optional<RecoveryNotice> savedRemoval();
 

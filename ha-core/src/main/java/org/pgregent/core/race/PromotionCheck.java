@@ -173,11 +173,17 @@ public final class PromotionCheck {
         }
         return s.node().peers().answers().stream()
                 .filter(answer -> s.node().peers().areFresh(s.memory().startedNanos(), s.now()))
-                .filter(answer -> answer.writable()
-                        || answer.timeline().filter(end.timeline()::isBefore).isPresent())
+                .filter(answer -> answer.writable() || isOnLaterTimeline(s, answer, end))
                 .findFirst()
                 .map(answer -> "this node's WAL ends at %s, but %s is a primary or on a later timeline"
                         .formatted(end, answer.name()));
+    }
+
+    /** The timelines of a machine that {@code regent recover} has removed belong to an abandoned history. */
+    private static boolean isOnLaterTimeline(Situation s, PeerAnswer answer, WalEnd end) {
+        boolean removed = s.node().membership().recovery().returned().containsKey(answer.name())
+                && s.cluster().member(answer.name()).isEmpty();
+        return !removed && answer.timeline().filter(end.timeline()::isBefore).isPresent();
     }
 
     /** Returns the reason if this running primary has lost WAL that it had published. */

@@ -89,6 +89,7 @@ import org.pgregent.core.stop.Purpose;
  *     upgraded                   was a member, with another system identifier
  *     removed                    'regent recover' on n3 has removed this node
  *     recovery-unchecked         the members have not been queried for a recovery yet
+ *     returned=n2                a machine that 'regent recover' has removed answers again
  *     archived-tl=5              'regent recover' on this node has found that timeline in the archive
  *     copied, moved              was a member on another machine, or under another scope
  *     slots=n2 idle-slots        inactive slots; feedback: inactive and with an xmin
@@ -515,7 +516,7 @@ final class Scenario {
     }
 
     private RecoveryView recovery() {
-        RecoveryNotice notice = new RecoveryNotice(new NodeName("n3"), Instant.EPOCH, "proof");
+        RecoveryNotice notice = new RecoveryNotice(new NodeName("n3"), 3, Instant.EPOCH, "proof");
         SystemId system = new SystemId(node.has("upgraded") ? OTHER_ID : ID);
         return new RecoveryView(
                 !node.has("recovery-unchecked"),
@@ -523,7 +524,9 @@ final class Scenario {
                 node.number("archived-tl").stream()
                         .map(used -> new QuorumRecovery(notice, new TreeMap<>(), system, new Timeline(used)))
                         .toList(),
-                Map.of());
+                node.get("returned")
+                        .map(name -> Map.of(new NodeName(name), RecoveryView.Returned.CANNOT_STOP))
+                        .orElse(Map.of()));
     }
 
     /**

@@ -14,6 +14,8 @@ import java.util.function.Consumer;
 import org.pgregent.core.cluster.RecoveryProof;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.QuorumRecovery;
+import org.pgregent.core.model.RecoveryNotice;
+import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.sim.Branch.Point;
@@ -113,7 +115,11 @@ final class MajorityLoss {
         if (random.nextBoolean()) {
             SimNode liar = lost.get(0);
             cluster.trace().add(liar.name(), "FAULT claims a later recovery, with the secret that it has");
-            liar.recoveries.history = List.of(survivor.recoveries.history.get(0), recoveryOn(liar));
+            List<RecoveryNotice> notices = List.of(
+                    survivor.recoveries.history.get(0).notice(),
+                    recoveryOn(liar).notice());
+            liar.recoveries.forgedReport =
+                    Optional.of(new RecoveryReport("forged", liar.localName(), RecoveryReport.State.ACTIVE, notices));
         }
     }
 
@@ -122,7 +128,7 @@ final class MajorityLoss {
         cluster.nodes().forEach(other -> others.put(other.localName(), "http://" + other.name() + ":8008/patroni"));
         others.remove(node.localName());
         return new QuorumRecovery(
-                RecoveryProof.sign(node.recoveries.quorumSecret, node.localName(), Instant.EPOCH),
+                RecoveryProof.sign(node.recoveries.quorumSecret, node.localName(), node.index(), Instant.EPOCH),
                 others,
                 new SystemId(node.postgres().systemId.orElseThrow()),
                 new Timeline(cluster.highestTimeline()));

@@ -19,6 +19,10 @@ final class SimRecoveries extends SimPort implements Recoveries {
         String quorumSecret = "first";
         List<QuorumRecovery> history = List.of();
         Optional<RecoveryNotice> removal = Optional.empty();
+
+        /** The answer of a thief who has taken the place of this node's agent. */
+        Optional<RecoveryReport> forgedReport = Optional.empty();
+
         boolean ignoresNotices;
         boolean losesRemoval;
         boolean skipsProof;
@@ -45,6 +49,11 @@ final class SimRecoveries extends SimPort implements Recoveries {
     }
 
     @Override
+    public boolean hasLeftQuorum(int serverId) {
+        return false;
+    }
+
+    @Override
     public Optional<RecoveryNotice> savedRemoval() {
         return disk.losesRemoval ? Optional.empty() : disk.removal;
     }
@@ -59,8 +68,12 @@ final class SimRecoveries extends SimPort implements Recoveries {
         requireAlive();
         SimNode other = cluster.node(URI.create(apiUrl).getHost());
         boolean answers = other.isAgentResponsive() && cluster.network().openBothWays(node.index(), other.index());
-        Optional<RecoveryReport> report = answers ? other.agent().flatMap(SimAgent::recoveryReport) : Optional.empty();
+        Optional<RecoveryReport> report = answers ? reportOf(other) : Optional.empty();
         process.deliver(
                 report.isPresent() ? cluster.network().latency() : timeout.toNanos(), () -> done.accept(report));
+    }
+
+    private static Optional<RecoveryReport> reportOf(SimNode other) {
+        return other.recoveries.forgedReport.or(() -> other.agent().flatMap(SimAgent::recoveryReport));
     }
 }

@@ -7,11 +7,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.cluster.RecoveryJson;
 import org.pgregent.core.cluster.RecoveryProof;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.core.model.RecoveryReport;
@@ -30,6 +33,7 @@ public final class HttpRecoveries implements Recoveries {
     private static final Logger LOG = LoggerFactory.getLogger(HttpRecoveries.class);
 
     private final String quorumSecret;
+    private final Path directory;
     private final Path removalFile;
     private final List<QuorumRecovery> history;
     private final Optional<RecoveryNotice> savedRemoval;
@@ -37,6 +41,7 @@ public final class HttpRecoveries implements Recoveries {
 
     private HttpRecoveries(String quorumSecret, Path directory, TlsFiles tls) throws IOException {
         this.quorumSecret = quorumSecret;
+        this.directory = directory;
         this.removalFile = directory.resolve(RecoveryJson.REMOVAL_FILE);
         this.history = read(directory.resolve(RecoveryJson.HISTORY_FILE), RecoveryJson::parseHistory)
                 .orElse(List.of());
@@ -91,6 +96,20 @@ public final class HttpRecoveries implements Recoveries {
     }
 
     @Override
+    public boolean hasLeftQuorum(int serverId) {
+        try {
+            return StoredQuorum.read(directory).hasRemoved(serverId);
+        } catch (IOException e) {
+            LOG.warn(
+                    "Cannot read the quorum's servers in {}, so server {} counts as one of them: {}",
+                    directory,
+                    serverId,
+                    DataDirectory.reason(e));
+            return false;
+        }
+    }
+
+    @Override
     public Optional<RecoveryNotice> savedRemoval() {
         return savedRemoval;
     }
@@ -109,10 +128,30 @@ public final class HttpRecoveries implements Recoveries {
         }
         client.get(base.get() + Route.RECOVERY_PATH, timeout)
                 .thenApply(response -> RecoveryJson.parseReport(response.body()))
+                .thenCompose(report -> report.isPresent()
+                        ? CompletableFuture.completedFuture(report)
+                        : identifyOlderAgent(apiUrl, timeout))
+                .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionally(failure -> {
                     LOG.debug("{} has not reported its recoveries: {}", apiUrl, HttpPeers.reason(failure));
                     return Optional.empty();
                 })
                 .thenAccept(done);
+    }
+
+    /** Another program may have taken over the address, so an answer without a report is not enough. */
+    private CompletableFuture<Optional<RecoveryReport>> identifyOlderAgent(String apiUrl, Duration timeout) {
+        return client.get(apiUrl, timeout).thenApply(response -> reportFromStatus(response.body()));
+    }
+
+    private static Optional<RecoveryReport> reportFromStatus(String body) {
+        if (Json.object(body).orElse(Map.of()).get("patroni") instanceof Map<?, ?> agent
+                && agent.get("scope") instanceof String scope
+                && agent.get("name") instanceof String name
+                && NodeName.isValid(name)) {
+            return Optional.of(
+                    new RecoveryReport(scope, new NodeName(name), RecoveryReport.State.UNSUPPORTED, List.of()));
+        }
+        return Optional.empty();
     }
 }

@@ -37,6 +37,13 @@ final class RecoveryChecks {
                         true,
                         removed + "is back and has not stopped, so it may become a second primary",
                         "Stop its agent and PostgreSQL, or let it reach the REST API of the recovered node");
+            case CANNOT_STOP ->
+                new Finding(
+                        Check.RECOVERY,
+                        true,
+                        removed + "is back with an older agent that will not stop, so it may become a second primary",
+                        "Run 'sudo systemctl disable --now pgregent' on " + name
+                                + ", and check that its PostgreSQL has stopped");
             case STOPPED ->
                 Finding.warning(
                         Check.RECOVERY,

@@ -130,7 +130,7 @@ class RecoverIT {
                 RecoveryJson.parseHistory(n3.run("cat " + file)).orElseThrow().get(0);
         String secret = n2.start("grep -w secret: /etc/pgregent/node.yml | grep -oE '[0-9a-f]{40}'", "")
                 .succeeds();
-        RecoveryNotice forged = RecoveryProof.sign(secret.strip(), new NodeName("n2"), Instant.now());
+        RecoveryNotice forged = RecoveryProof.sign(secret.strip(), new NodeName("n2"), 2, Instant.now());
         QuorumRecovery later = new QuorumRecovery(forged, real.removed(), real.system(), real.usedTimeline());
         n2.start("sudo -u postgres tee " + file, RecoveryJson.text(List.of(real, later)))
                 .succeeds();

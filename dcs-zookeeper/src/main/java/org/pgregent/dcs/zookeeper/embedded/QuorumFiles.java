@@ -30,6 +30,8 @@ final class QuorumFiles {
 
     private static final String STATIC = "quorum.properties";
     private static final String DYNAMIC = STATIC + ".dynamic";
+
+    /** The agent also reads the earlier memberships, to tell a removed server from one that has joined later. */
     private static final int KEPT = 3;
 
     private final Path configDir;
