@@ -24,6 +24,7 @@ import org.pgregent.config.source.YamlDocument;
 import org.pgregent.config.source.YamlEdit;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Conversions;
+import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
@@ -181,6 +182,7 @@ final class NodeRotation {
     String perform(Channel.Perform request) throws IOException, InterruptedException {
         switch (request.step()) {
             case CHECK -> {
+                requireNotRemoved();
                 return state().text();
             }
             case LIST_SERVERS -> {
@@ -200,7 +202,10 @@ final class NodeRotation {
             }
             case AWAIT_PAUSE -> awaitPause();
             case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
-            case ERASE_QUORUM -> eraseQuorum(config, config.stateDir());
+            case ERASE_QUORUM -> {
+                RecoveryRecords.of(config).forgetInterrupted(quorumSecret());
+                eraseQuorum(config, config.stateDir());
+            }
             case DISTRUST_BACKUPS -> {
                 if (server.isPresent()) {
                     ExposedBackups.distrust(server.get());
@@ -217,6 +222,20 @@ final class NodeRotation {
             case FINISH -> {}
         }
         return "";
+    }
+
+    private String quorumSecret() throws SetupException {
+        return SetupCommand.text(config, "zookeeper.embedded.secret");
+    }
+
+    /** A new secret would void the notice that keeps this node from becoming a second primary. */
+    private void requireNotRemoved() throws IOException, InterruptedException {
+        Optional<RecoveryNotice> removal = RecoveryRecords.of(config).removal(quorumSecret());
+        if (removal.isPresent()) {
+            throw new SetupException("'regent recover' on " + removal.get().survivor()
+                    + " has continued the cluster without " + node.name()
+                    + ": leave its PostgreSQL stopped, and see \"If a lost machine returns\" in docs/backup.md");
+        }
     }
 
     private ServerState state() throws IOException, InterruptedException {
