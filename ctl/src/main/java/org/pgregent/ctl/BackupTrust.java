@@ -96,7 +96,7 @@ record BackupTrust(CtlCommand command, Map<String, Object> section) {
         } else if (isTrusted() || !section.containsKey("id")) {
             return fields;
         }
-        command.terminal().println("WARNING: this repository is not trusted since 'regent rotate'. " + RISK);
+        command.terminal().println("WARNING: this repository is not trusted since a rotation or recovery. " + RISK);
         if (!command.terminal().confirm("Use it anyway?")) {
             throw new CtlException.Aborted();
         }

@@ -6,7 +6,7 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.pg.config.BackupSettings;
 
-/** A rotation cannot replace the keys of the backup repository, so it withdraws the trust in that. */
+/** Withdraws the trust in the backup repository, whose keys neither a rotation nor a recovery can replace. */
 final class ExposedBackups {
 
     private ExposedBackups() {}

@@ -63,7 +63,8 @@ public final class RecoverCommand extends SetupCommand {
 
     @Option(
             names = "--without-archive",
-            description = "Do not read the WAL archive, for example because a thief of the lost disks can write to it.")
+            description = "Do not read the WAL archive, and stop trusting the backup repository. Use this if somebody"
+                    + " else may have a lost disk.")
     private boolean withoutArchive;
 
     @Override
@@ -111,11 +112,18 @@ public final class RecoverCommand extends SetupCommand {
 
         execute("setsid", "--wait", "systemctl", "stop", "pgregent");
         server.stop();
+        boolean distrusts = withoutArchive && !server.dynamicConfiguration().isEmpty();
+        if (distrusts) {
+            ExposedBackups.distrust(server);
+        }
         Timeline usedTimeline = data.install();
         allowWrites(config, server, held);
         // The notice goes first, because nobody can sign it once the former secret is gone.
         RecoveryNotice notice = RecoveryProof.sign(
-                text(config, SECRET), new NodeName(name), own.id(), Instant.now().truncatedTo(ChronoUnit.SECONDS));
+                text(config, SECRET),
+                new NodeName(name),
+                own.id(),
+                Instant.now().truncatedTo(ChronoUnit.SECONDS));
         history.add(new QuorumRecovery(notice, apiUrls(others, evidence), system, usedTimeline));
         records.save(history);
         NodeRotation.eraseQuorum(config, Optional.empty());
@@ -133,6 +141,9 @@ public final class RecoverCommand extends SetupCommand {
         terminal.println(
                 "Keep clients away from the lost machines: one that returns stops only when it reaches this agent."
                         + " If somebody else may have its disk, run 'sudo regent rotate'.");
+        if (distrusts) {
+            terminal.println(ExposedBackups.advice(server.dynamicConfiguration()));
+        }
     }
 
     private static void requirePromotable(ClientConfig config, String name) throws SetupException {

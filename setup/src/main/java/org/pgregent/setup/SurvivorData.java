@@ -1,6 +1,8 @@
 package org.pgregent.setup;
 
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -17,7 +19,9 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.host.AsUser;
 import org.pgregent.pg.backup.ArchiveCatchUp;
+import org.pgregent.pg.backup.BackupRecords;
 import org.pgregent.pg.backup.LocalWal;
 import org.pgregent.pg.config.BackupSettings;
 
@@ -64,14 +68,23 @@ final class SurvivorData {
             terminal.println("This node knows of no WAL archive.");
         } else if (skip) {
             omissions.add("The archive was not read, because of --without-archive.");
+            terminal.println(
+                    isManaged
+                            ? "The backup repository will not be trusted afterwards."
+                            : "A restore_command of your own is still used. After a theft, remove it first.");
         } else if (backup.isEmpty()) {
             omissions.add("This command cannot read an archive that 'regentctl backup' does not manage. PostgreSQL"
                     + " replays it only if this node has a working postgresql.recovery_conf.restore_command.");
         } else if (!backup.get().trusted()) {
-            omissions.add("The archive is not trusted, because its keys were not changed after 'regent rotate'.");
+            omissions.add("The archive is not trusted, because somebody else may have its keys.");
         } else if (own.isEmpty()) {
             omissions.add("The archive cannot be compared with this node's WAL.");
         } else {
+            terminal.println("IF A LOST MACHINE WAS STOLEN, cancel this command and use --without-archive. Its keys can"
+                    + " write to the archive, and forged WAL can change the data and run programs on this node.");
+            recordedGap()
+                    .ifPresent(time -> omissions.add("At " + time + ", the cluster recorded a gap in the"
+                            + " archive: some WAL was never archived."));
             fetch(backup.get(), own.get());
         }
         omissions.forEach(terminal::println);
@@ -81,6 +94,19 @@ final class SurvivorData {
             throw new SetupException("nothing was changed. Remove the cause and repeat this command, or restore the"
                     + " archive on another machine with 'regent init --from-backup'");
         }
+    }
+
+    /** The archive itself does not show a gap at its end. */
+    private Optional<Instant> recordedGap() throws IOException, InterruptedException {
+        Path file = config.stateDir().orElseThrow().resolve(BackupRecords.FILE);
+        if (Files.notExists(file)) {
+            return Optional.empty();
+        }
+        AsUser.Result content = SetupCommand.postgres().run(List.of("cat", file.toString()), new byte[0]);
+        if (content.code() != 0) {
+            throw new SetupException(file + " is unreadable: give it to the user postgres, or delete it");
+        }
+        return BackupRecords.gapIn(content.output());
     }
 
     private boolean hasOperatorsArchive(Map<String, Object> postgresql) {

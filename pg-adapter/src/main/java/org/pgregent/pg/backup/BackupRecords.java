@@ -26,6 +26,9 @@ public final class BackupRecords {
 
     private static final Logger LOG = LoggerFactory.getLogger(BackupRecords.class);
 
+    /** The name of the file in the state directory. */
+    public static final String FILE = "backup-records";
+
     public static final String FIELD = "regent_backup";
 
     /** The LSN below which the leader has archived all WAL, or has given up on it. */
@@ -53,13 +56,30 @@ public final class BackupRecords {
     BackupRecords(Path file) {
         this.file = file;
         try {
-            Pattern.compile("(\\w+)=(\\d{1,18})")
-                    .matcher(Files.exists(file) ? Files.readString(file) : "")
-                    .results()
-                    .forEach(pair -> set(pair.group(1), Long.parseLong(pair.group(2))));
+            parse(Files.exists(file) ? Files.readString(file) : "").forEach(this::set);
         } catch (IOException e) {
             LOG.warn("Cannot read {}, so the other members' records are used: {}", file, DataDirectory.reason(e));
         }
+    }
+
+    private static Map<String, Long> parse(String text) {
+        Map<String, Long> parsed = new TreeMap<>();
+        Pattern.compile("(\\w+)=(\\d{1,18})")
+                .matcher(text)
+                .results()
+                .forEach(pair -> parsed.put(pair.group(1), Long.parseLong(pair.group(2))));
+        return parsed;
+    }
+
+    /** Returns the time of the gap in this content of {@link #FILE}, unless a backup has followed it. */
+    public static Optional<Instant> gapIn(String text) {
+        return openGap(parse(text));
+    }
+
+    private static Optional<Instant> openGap(Map<String, Long> records) {
+        long gap = records.getOrDefault(GAP, 0L);
+        boolean isOpen = gap > 0 && gap >= records.getOrDefault(BACKUP, 0L);
+        return isOpen ? Optional.of(Instant.ofEpochSecond(gap)) : Optional.empty();
     }
 
     /** Returns zero if the value is unknown. */
@@ -88,7 +108,7 @@ public final class BackupRecords {
     }
 
     boolean hasGap() {
-        return get(GAP) > 0 && get(GAP) >= get(BACKUP);
+        return openGap(values).isPresent();
     }
 
     /** Returns empty if a drill has passed since. */

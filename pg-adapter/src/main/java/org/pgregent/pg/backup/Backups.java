@@ -75,7 +75,7 @@ public final class Backups implements AutoCloseable {
         this.sql = sql;
         this.connections = connections;
         this.members = members;
-        this.records = new BackupRecords(files.config().directories().stateDir().resolve("backup-records"));
+        this.records = new BackupRecords(files.config().directories().stateDir().resolve(BackupRecords.FILE));
         this.archive = new ArchiveKeeper(files::config, sql, connections, records);
         this.restores = new RestoreJobs(files, programs, records, members, this::cluster);
     }

@@ -32,8 +32,9 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
     Repository toRestoreFrom(Map<String, Object> request) throws PostgresException, IOException, InterruptedException {
         boolean trusted = !isFormer() && current.orElseThrow().trusted();
         if (!trusted && !Boolean.TRUE.equals(request.get(BackupSettings.ACCEPT_UNTRUSTED))) {
-            throw new PostgresException("the repository is not trusted since 'regent rotate', and the restore was not"
-                    + " confirmed: repeat the command with this version of regentctl");
+            throw new PostgresException(
+                    "the repository is not trusted since a rotation or recovery, and the restore was not"
+                            + " confirmed: repeat the command with this version of regentctl");
         }
         if (isFormer()) {
             openFormer();

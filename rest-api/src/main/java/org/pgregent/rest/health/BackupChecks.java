@@ -46,7 +46,7 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
         if (status.settings().isPresent() && !status.settings().get().trusted()) {
             findings.add(warning(
                     Check.BACKUP,
-                    "The backup repository is not trusted since 'regent rotate', so no drill or clone uses it",
+                    "The backup repository is not trusted since a rotation or recovery, so no drill or clone uses it",
                     "If a machine was stolen, run 'regentctl backup enable' with a new path, new keys and a new"
                             + " passphrase; otherwise run 'regentctl backup trust'"));
         }
