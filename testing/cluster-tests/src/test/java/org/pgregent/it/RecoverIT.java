@@ -166,6 +166,58 @@ class RecoverIT {
         joinAgain(n1, inviting);
     }
 
+    @Test
+    void aMistakenRecoveryIsRejected() throws Exception {
+        n1.run("regentctl edit-config --force -s postgresql.backup.drill_days=0\n"
+                + cluster.page("backup.md").block("--keep"));
+        n3.powerOff();
+        routeToOthers("add");
+        recoverDespiteAGapAndATheft();
+        routeToOthers("del");
+        List<Machine> cutOff = List.of(n1, n2);
+        for (Machine machine : cutOff) {
+            machine.await("cat /run/agent.log", "stays stopped and keeps its data");
+        }
+        n3.powerOff();
+
+        SetupProcess rotating = n1.start("regent rotate --yes --without n3", "");
+        n2.start("regent rotate -", rotating.token() + "\n").exitsWith(1);
+        assertThat(rotating.exitsWith(1))
+                .contains("has continued the cluster without")
+                .doesNotContain("pg_ctl");
+
+        for (Machine machine : cutOff) {
+            machine.run(cluster.page("backup.md").block(RecoveryJson.REMOVAL_FILE));
+        }
+        for (Machine machine : cutOff) {
+            machine.run(START);
+        }
+        n1.await("regentctl remove-node --force n3 2>&1 || true", "n3 is removed");
+        n3.run(START);
+        // n2 has not run 'regent refresh', so its configuration still lists n3.
+        for (Machine machine : cutOff) {
+            machine.await("cat /run/agent.log", "Ignoring 'regent recover' on n3");
+            machine.awaitTrue("count(*) = 1 FROM orders");
+            assertThat(machine.run("cat /run/agent.log")).doesNotContain("continued the cluster without");
+        }
+    }
+
+    private void routeToOthers(String verb) throws Exception {
+        for (Machine other : List.of(n1, n2)) {
+            n3.run("ip route " + verb + " blackhole " + other.address);
+        }
+    }
+
+    private void recoverDespiteAGapAndATheft() throws Exception {
+        n3.run("echo \"{gap_at=$(date +%s)}\" | sudo -u postgres tee /var/lib/postgresql/15/.ha.regent/backup-records");
+        assertThat(n3.start("regent recover", "n\n").exitsWith(1))
+                .containsSubsequence("STOLEN", "--without-archive", "recorded a gap", "[y/N]")
+                .doesNotContain("no later WAL");
+        System.out.println(
+                n3.start("regent recover --without-archive", "main\n").succeeds());
+        n3.await("regentctl show-config", "trusted: false");
+    }
+
     private static String recover(Machine survivor) throws Exception {
         String output = survivor.start("regent recover", "main\n").succeeds();
         System.out.println(output);
