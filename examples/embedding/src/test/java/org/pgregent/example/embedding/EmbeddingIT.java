@@ -128,7 +128,9 @@ class EmbeddingIT {
             System.gc();
             TimeUnit.MILLISECONDS.sleep(500);
         }
-        assertThat(threadsSince(before)).as("the threads that remain after close()").isEmpty();
+        assertThat(threadsSince(before))
+                .as("the threads that remain after close()")
+                .isEmpty();
     }
 
     private static List<String> threadsSince(Set<Thread> before) {
