@@ -88,7 +88,7 @@ final class WireClient implements AutoCloseable {
     }
 
     private void write(ByteBuffer packet) throws IOException {
-        socket.getOutputStream().write(packet.array());
+        socket.getOutputStream().write(packet.array(), packet.arrayOffset(), packet.capacity());
     }
 
     private Message read() throws IOException {
