@@ -144,7 +144,7 @@ final class UpgradeCommand extends CtlCommand {
         return 0;
     }
 
-    /** An operator who has interrupted the command to correct an option must not get the first upgrade. */
+    /** Refuses to follow a running upgrade whose options differ from this command's. */
     private void requireSameRequest(GenerationKey running) throws CtlException {
         String held = running.text(Field.HOLD);
         boolean otherVersion = version.isPresent() && version.get() != running.number(Field.VERSION);

@@ -173,7 +173,7 @@ public record GenerationApi(
         return key.with(Field.RETURN_TO, own);
     }
 
-    /** A prompt may have been open for long. An older regentctl does not send what it has shown. */
+    /** The generation may have changed during the prompt. An older regentctl omits this field. */
     private static void requireConfirmedGeneration(ClusterView cluster, Map<String, ?> request)
             throws PostgresException {
         Object confirmed = request.get("generation");

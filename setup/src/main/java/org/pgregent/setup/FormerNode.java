@@ -120,7 +120,7 @@ final class FormerNode {
         terminal.println("The configuration in " + configDir + " is replaced.");
         if (!terminal.prompt("To erase " + name + ", type the cluster's name", Optional.empty())
                 .equals(scope)) {
-            throw new SetupException("the cluster's name is " + scope);
+            throw new SetupException("the name does not match; the cluster's name is " + scope);
         }
     }
 
@@ -135,7 +135,7 @@ final class FormerNode {
         return removedOwnSurvivor && !own.contains(recovery);
     }
 
-    /** Deletes the data first, so that an interruption leaves none without the record that keeps it stopped. */
+    /** Deletes the data before the removal notice, so that an interruption cannot let the old database start. */
     void erase() throws IOException, ConfigException, InterruptedException {
         erased = true;
         if (dataDir.isPresent()) {

@@ -248,7 +248,7 @@ public final class RecoverCommand extends SetupCommand {
                 .ifPresent(floor -> terminal.println("This node has last heard of the primary at " + floor.written()
                         + " on timeline " + floor.timeline() + "."));
         terminal.println("ALL COMMITS THAT ONLY THE LOST MACHINES HAVE WILL BE MISSING, even synchronous ones."
-                + " There are none if this node was the primary to the end.");
+                + " No commit is missing if this node was the last primary.");
         if (!Collections.disjoint(server.dynamicConfiguration().keySet(), Set.of("pause", STRICT))) {
             terminal.println("Maintenance mode and " + STRICT
                     + " will be off, because either would keep one node from accepting writes.");

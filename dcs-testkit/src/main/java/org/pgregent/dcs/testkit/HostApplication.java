@@ -12,7 +12,7 @@ import java.util.concurrent.ForkJoinPool;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 
-/** Does to this JVM what an application may do that embeds the agent, until it is closed. */
+/** Simulates an embedding application that blocks the common pool or sets a proxy, until it is closed. */
 public final class HostApplication implements AutoCloseable {
 
     private final Runnable undo;

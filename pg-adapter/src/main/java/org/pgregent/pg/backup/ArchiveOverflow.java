@@ -33,7 +33,7 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
         if (choice == WhenDiskFull.STOP || !discard(server, disk)) {
             return;
         }
-        // A command that hangs has its file open. If it went on, it would archive the WAL for which that is reused.
+        // A hanging command has its file open. Once that is recycled, it would archive newer WAL under the old name.
         ServerProcesses.pidInFile(server.wal().path().getParent())
                 .ifPresent(postmaster -> AuxiliaryProcess.find(postmaster, AuxiliaryProcess.Kind.ARCHIVER)
                         .ifPresent(AuxiliaryProcess::killCommand));

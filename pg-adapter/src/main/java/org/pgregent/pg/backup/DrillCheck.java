@@ -19,7 +19,7 @@ record DrillCheck(RestoredCopy copy) {
             SELECT 'postgresql:///' || regexp_replace(encode(convert_to(datname, 'SQL_ASCII'), 'hex'), '..', '%\\&', 'g')
             FROM pg_database WHERE datallowconn AND datconnlimit <> -2""";
 
-    /** In the role of a replica, a session runs no ordinary event trigger. */
+    /** session_replication_role=replica disables ordinary event triggers. */
     private static final String OPTIONS = Connections.SESSION_OPTIONS
             + "0 -c default_transaction_read_only=off -c standard_conforming_strings=on -c session_replication_role=replica"
             + " -c client_min_messages=error";

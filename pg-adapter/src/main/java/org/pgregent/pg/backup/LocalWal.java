@@ -32,7 +32,7 @@ import org.pgregent.pg.process.Programs;
  * Reads the WAL of a data directory for a command that root runs. It needs no server. Only the directory's owner opens
  * the files, which could be links to root's. Its methods block.
  *
- * @param asOwner the words that make a program run as that owner
+ * @param asOwner the command prefix that runs a program as the directory's owner
  */
 public record LocalWal(List<String> asOwner, Programs programs, Path dataDir) {
 

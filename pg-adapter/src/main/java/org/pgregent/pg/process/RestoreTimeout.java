@@ -41,7 +41,7 @@ public final class RestoreTimeout {
     private Optional<Deadline> bypassEnd = Optional.of(Deadline.in(Duration.ZERO));
 
     /** It doubles with each timeout, so that a slow archive still delivers the WAL that no server has. */
-    private long patience = 1;
+    private long timeoutMultiplier = 1;
 
     public RestoreTimeout(Path dataDir, PgProcess process) {
         this.dataDir = dataDir;
@@ -74,7 +74,7 @@ public final class RestoreTimeout {
     public synchronized void enforce(PostgresView view, Optional<Duration> limit) {
         boolean promoting = limit.isPresent() && Files.exists(dataDir.resolve("promote"));
         if (view.isStreaming() || promoting || !view.upstream().equals(upstream)) {
-            patience = 1;
+            timeoutMultiplier = 1;
             upstream = view.upstream();
         }
         boolean mayRestore = !view.isStopped() && !view.isPrimary();
@@ -87,7 +87,7 @@ public final class RestoreTimeout {
             }
             if (limit.isPresent() && mayRestore && !view.isStreaming() && nextScan.hasPassed()) {
                 nextScan = Deadline.in(SCAN_INTERVAL);
-                cancelIfOverdue(limit.get().multipliedBy(patience));
+                cancelIfOverdue(limit.get().multipliedBy(timeoutMultiplier));
             }
         } catch (IOException e) {
             LOG.warn("Cannot limit the time of restore_command with {}: {}", MARKER, DataDirectory.reason(e));
@@ -107,7 +107,7 @@ public final class RestoreTimeout {
                 BYPASS.toSeconds());
         Files.write(dataDir.resolve(MARKER), new byte[0]);
         bypassEnd = Optional.of(Deadline.in(BYPASS));
-        patience *= 2;
+        timeoutMultiplier *= 2;
         AuxiliaryProcess.killDescendants(shell.orElseThrow());
         // archive_cleanup_command uses the same archive, and a promotion can wait for the checkpointer.
         find(Kind.CHECKPOINTER).ifPresent(AuxiliaryProcess::killCommand);
