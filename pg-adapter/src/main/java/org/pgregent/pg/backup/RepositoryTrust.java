@@ -20,6 +20,7 @@ import org.pgregent.pg.config.BackupSettings;
 record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
 
     private static final String SECRETS = "repo1-(s3-key-secret|cipher-pass)=.*";
+    private static final String PASSPHRASE = "repo1-cipher-pass=.*";
     private static final String S3_KEYS = "repo1-s3-key(-secret)?=.*";
     private static final String S3_SERVER = "repo1-(s3-endpoint|storage-port)=.*";
 
@@ -87,13 +88,15 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
                         .isEmpty());
     }
 
-    /** A new directory alone proves nothing, because the stolen machine may be able to mount it too. */
+    /**
+     * A new path or new S3 keys alone prove nothing, because the thief's access may not have been revoked.
+     *
+     * @param exposed empty if backups were disabled before the rotation, so that any secret may be a former one
+     */
     static boolean hasNewSecrets(List<String> options, List<String> exposed) {
-        if (exposed.isEmpty()) {
-            return true;
-        }
-        List<String> secrets = matching(options, SECRETS);
-        return !secrets.isEmpty() && Collections.disjoint(secrets, exposed);
+        boolean canCompare = !exposed.isEmpty();
+        boolean encrypted = !matching(options, PASSPHRASE).isEmpty();
+        return canCompare && encrypted && Collections.disjoint(matching(options, SECRETS), exposed);
     }
 
     private static List<String> matching(List<String> lines, String pattern) {

@@ -13,7 +13,7 @@ class RepositoryTrustTest {
     }
 
     @Test
-    void everySecretMustBeNewAndThereMustBeOne() {
+    void everySecretMustBeNew() {
         assertThat(isNew("repo1-s3-key-secret=new", "repo1-cipher-pass=new")).isTrue();
         assertThat(isNew("repo1-s3-key-secret=stolen", "repo1-cipher-pass=new")).isFalse();
         assertThat(isNew("repo1-s3-key-secret=new", "repo1-cipher-pass=stolen")).isFalse();
@@ -21,8 +21,14 @@ class RepositoryTrustTest {
     }
 
     @Test
-    void aClustersFirstRepositoryNeedsNoSecret() {
-        assertThat(RepositoryTrust.hasNewSecrets(List.of("repo1-path=/new"), List.of()))
-                .isTrue();
+    void newKeysNeedANewPassphrase() {
+        assertThat(isNew("repo1-s3-key-secret=new")).isFalse();
+        assertThat(isNew("repo1-cipher-pass=new")).isTrue();
+    }
+
+    @Test
+    void secretsAreNotNewIfTheFormerOnesAreForgotten() {
+        assertThat(RepositoryTrust.hasNewSecrets(List.of("repo1-cipher-pass=stolen"), List.of()))
+                .isFalse();
     }
 }
