@@ -243,6 +243,10 @@ final class BackupCommand extends CtlCommand {
                 .println(location
                         + " BELONGS TO ANOTHER CLUSTER, which will take no more backups. Its backups will expire,"
                         + " and 'regent init --from-backup' will restore this cluster instead.");
+        terminal().println("The disks of that cluster's machines have the repository's keys. " + BackupSettings.RISK);
+        terminal()
+                .println("If a disk may be stolen, stop here: revoke its access, and use a new path,"
+                        + " new keys and a new passphrase.");
         new GenerationDialog(this, state).confirmName();
     }
 
@@ -253,7 +257,7 @@ final class BackupCommand extends CtlCommand {
             terminal().println("The repository is already trusted.");
             return;
         }
-        confirm("Drills and clones will restore from the repository again. " + BackupTrust.RISK);
+        confirm("Drills and clones will restore from the repository again. " + BackupSettings.RISK);
         patch(cluster, Map.of(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, true)));
         terminal().println("The repository is trusted.");
         BackupAgent.leader(this, state).run("backup", Map.of("full", true));

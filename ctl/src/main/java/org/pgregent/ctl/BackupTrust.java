@@ -18,9 +18,6 @@ import org.pgregent.pg.config.BackupSettings;
  */
 record BackupTrust(CtlCommand command, Map<String, Object> section) {
 
-    static final String RISK = "Whoever has its keys can have changed a backup or the WAL, and a restore then runs"
-            + " that person's programs as the user postgres.";
-
     /** The locations of the untrusted repositories that were given up, by their IDs. The nodes keep their files. */
     private static final String FORMER = "former";
 
@@ -66,8 +63,9 @@ record BackupTrust(CtlCommand command, Map<String, Object> section) {
                 .println(
                         unexposed
                                 ? "The new repository is trusted."
-                                : "WARNING: the repository is not trusted, because its path or one of its secrets is not new, or it has"
-                                        + " no secret. If no stolen machine could ever write to it, run 'regentctl backup trust'.");
+                                : "WARNING: the repository is not trusted, because it has no passphrase, or its path"
+                                        + " or a secret is not known to be new. If no stolen machine could ever write"
+                                        + " to it, run 'regentctl backup trust'.");
         return patch;
     }
 
@@ -96,7 +94,9 @@ record BackupTrust(CtlCommand command, Map<String, Object> section) {
         } else if (isTrusted() || !section.containsKey("id")) {
             return fields;
         }
-        command.terminal().println("WARNING: this repository is not trusted since a rotation or recovery. " + RISK);
+        command.terminal()
+                .println(
+                        "WARNING: this repository is not trusted since a rotation or recovery. " + BackupSettings.RISK);
         if (!command.terminal().confirm("Use it anyway?")) {
             throw new CtlException.Aborted();
         }

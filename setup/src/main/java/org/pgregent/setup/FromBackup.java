@@ -27,6 +27,7 @@ import org.pgregent.pg.backup.RebuiltDatabase;
 import org.pgregent.pg.backup.RestoreRequest;
 import org.pgregent.pg.backup.RestoredContent;
 import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.copy.Users;
@@ -63,6 +64,7 @@ final class FromBackup {
     private final RebuiltDatabase database;
     private final BackupCatalog catalog;
     private final boolean ofFormerVersion;
+    private final boolean trusted;
     private final RebuiltDatabase.Source source;
     private final List<String> summary = new ArrayList<>();
     private final List<String> dropped = new ArrayList<>();
@@ -97,6 +99,22 @@ final class FromBackup {
         this.source = database.choose(current, request);
         this.catalog = source.database();
         this.ofFormerVersion = !catalog.equals(current);
+        this.trusted = isTrusted(current);
+        if (!trusted) {
+            terminal.println("WARNING: the lost cluster has not trusted this repository since a rotation or recovery. "
+                    + BackupSettings.RISK);
+            if (!terminal.confirm("Use it anyway?")) {
+                throw new SetupException("not confirmed, so nothing was restored");
+            }
+            postgresql.put(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, false));
+        }
+    }
+
+    /** The requested time does not matter, because a thief can also change the backups from before the theft. */
+    static boolean isTrusted(BackupCatalog repository) {
+        DynamicConfig last = new DynamicConfig(
+                repository.lastConfiguration().flatMap(Json::object).orElse(Map.of()));
+        return BackupSettings.isTrusted(new DynamicConfig(last.section("postgresql")).section(BackupSettings.KEY));
     }
 
     private synchronized void remove() {
@@ -278,6 +296,11 @@ final class FromBackup {
     }
 
     String advice() {
+        if (!trusted) {
+            return Terminal.harmless(String.join("\n", summary))
+                    + "\nBACKUPS ARE OFF, and a thief may have the keys of that repository. Run 'sudo regentctl backup"
+                    + " enable' with a new path, new keys and a new passphrase, then 'sudo regentctl backup trust'.";
+        }
         return Terminal.harmless(String.join("\n", summary))
                 + "\nBACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
                 + (ofFormerVersion

@@ -2,11 +2,15 @@ package org.pgregent.setup;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.pg.backup.BackupCatalog;
 
 class FromBackupTest {
     private static final DynamicConfig LOST = new DynamicConfig(Map.of(
@@ -28,6 +32,25 @@ class FromBackupTest {
                 .containsOnlyKeys("synchronous_mode_strict", "synchronous_node_count", "slots", "postgresql")
                 .containsEntry("postgresql", Map.of("use_slots", true));
         assertThat(inherited.dropped()).containsExactlyInAnyOrder("pause", "postgresql.callbacks");
+    }
+
+    @Test
+    void theLastConfigurationInTheRepositoryDecidesAboutTrust() {
+        BackupCatalog.Backup unnoted = backup(Optional.empty());
+        BackupCatalog.Backup usual = backup(Optional.of("{}"));
+        BackupCatalog.Backup exposed = backup(Optional.of("{\"postgresql\":{\"backup\":{\"trusted\":false}}}"));
+        assertThat(isTrusted(usual, exposed, unnoted)).isFalse();
+        assertThat(isTrusted(exposed, usual)).isTrue();
+        assertThat(isTrusted(unnoted)).isTrue();
+    }
+
+    private static boolean isTrusted(BackupCatalog.Backup... backups) {
+        return FromBackup.isTrusted(new BackupCatalog("main", "1", 18, "18-1", List.of(backups), "", Optional.empty()));
+    }
+
+    private static BackupCatalog.Backup backup(Optional<String> configuration) {
+        return new BackupCatalog.Backup(
+                "F", true, Instant.EPOCH, Instant.EPOCH, "", new Lsn(0), 0, false, Optional.empty(), configuration);
     }
 
     @Test

@@ -238,6 +238,11 @@ public record BackupCatalog(
         return latestOfAll(backup -> backup.owner().isPresent()).flatMap(Backup::owner);
     }
 
+    /** Returns the last dynamic configuration that the cluster has left here, as JSON. */
+    public Optional<String> lastConfiguration() {
+        return latestOfAll(backup -> backup.configuration().isPresent()).flatMap(Backup::configuration);
+    }
+
     /** Whether the repository names an owner, and that is not this one. */
     boolean isTakenFrom(Optional<String> cluster) {
         return owner().isPresent() && !owner().equals(cluster);
