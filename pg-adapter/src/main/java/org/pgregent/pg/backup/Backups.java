@@ -77,7 +77,8 @@ public final class Backups implements AutoCloseable {
         this.members = members;
         this.records = new BackupRecords(files.config().directories().stateDir().resolve(BackupRecords.FILE));
         this.archive = new ArchiveKeeper(files::config, sql, connections, records);
-        this.restores = new RestoreJobs(files, programs, records, members, this::cluster);
+        this.restores = new RestoreJobs(
+                files, programs, records, members, this::cluster, () -> seen.flatMap(Observation::backup));
     }
 
     private interface Step {
@@ -335,7 +336,7 @@ public final class Backups implements AutoCloseable {
                         seen.flatMap(Observation::backup)
                                 .map(BackupSettings::id)
                                 .orElse(""));
-            case "copy" -> BackupJson.fields(restores.copy.content());
+            case "copy" -> BackupJson.fields(restores.contentOfCopy());
             case "discard" -> restores.startRemoval();
             default ->
                 handle(

@@ -18,6 +18,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
+import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.GenerationFile;
@@ -39,17 +40,20 @@ public final class RestoreJobs {
     private final BackupRecords records;
     private final Backups.Members members;
     private final Supplier<ClusterView> cluster;
+    private final Supplier<Optional<BackupSettings>> settings;
 
     RestoreJobs(
             PgConfigFiles files,
             Programs programs,
             BackupRecords records,
             Backups.Members members,
-            Supplier<ClusterView> cluster) {
+            Supplier<ClusterView> cluster,
+            Supplier<Optional<BackupSettings>> settings) {
         this.files = files;
         this.records = records;
         this.members = members;
         this.cluster = cluster;
+        this.settings = settings;
         this.copy = new RestoredCopy(files, programs, "copy", 5433);
         this.drillCopy = new RestoredCopy(files, programs, "drill", 5434);
     }
@@ -142,8 +146,20 @@ public final class RestoreJobs {
                             + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
         }
         copy.server().start();
-        return copy.content().describe("The copy") + "\nIt is running on "
+        return contentOfCopy().describe("The copy") + "\nIt is running on "
                 + files.config().name() + ". The cluster is unchanged.";
+    }
+
+    /** Trust is judged now, because a theft may have been noticed only after the restore. */
+    RestoredContent contentOfCopy() throws PostgresException, IOException {
+        RestoredContent content = copy.content();
+        Optional<BackupSettings> present = settings.get();
+        boolean fromPresent = present.isPresent() && copy.isFrom(present.get());
+        if (fromPresent && present.get().trusted()) {
+            return content;
+        }
+        return content.withWarning(
+                "The copy is from a repository that is not trusted, or is no longer in use. " + BackupSettings.RISK);
     }
 
     private RestorePlan plan(Repository repository, boolean former, RestoreRequest request, Consumer<String> progress)

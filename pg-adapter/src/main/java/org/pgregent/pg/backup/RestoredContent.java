@@ -1,6 +1,7 @@
 package org.pgregent.pg.backup;
 
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 
@@ -15,6 +16,12 @@ import java.util.stream.Collectors;
  */
 public record RestoredContent(
         String options, boolean atTarget, Instant asOf, long timeline, String backup, List<String> warnings) {
+
+    RestoredContent withWarning(String warning) {
+        List<String> all = new ArrayList<>(warnings);
+        all.add(warning);
+        return new RestoredContent(options, atTarget, asOf, timeline, backup, List.copyOf(all));
+    }
 
     /** Returns a sentence about the subject, such as "The copy", and a line for each warning. */
     public String describe(String subject) {

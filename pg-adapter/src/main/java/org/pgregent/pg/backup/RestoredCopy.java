@@ -86,6 +86,15 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         }
     }
 
+    /** This file has the ID of the repository from which the copy was restored. */
+    private Path sourceFile() {
+        return directory().resolve("source");
+    }
+
+    boolean isFrom(BackupSettings repository) throws IOException {
+        return Files.exists(sourceFile()) && Files.readString(sourceFile()).equals(repository.id());
+    }
+
     Optional<String> lackOfRoom(long bytes) throws IOException {
         return DiskSpace.lackOfRoom(directory(), bytes);
     }
@@ -100,6 +109,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
                     plan.judge(restoreFiles(repository, plan, progress).toRequestedTime());
             // The next start is without the options of the recovery, which would show in the operator's sessions.
             server().stop("fast");
+            AtomicFiles.write(sourceFile(), repository.settings().id(), AtomicFiles.PRIVATE_FILE);
             AtomicFiles.write(contentFile(), BackupJson.text(content), AtomicFiles.PRIVATE_FILE);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();

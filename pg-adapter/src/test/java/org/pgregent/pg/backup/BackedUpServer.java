@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.concurrent.ConcurrentHashMap;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
@@ -37,7 +38,8 @@ final class BackedUpServer implements AutoCloseable {
     /** Makes the request for the latest WAL fail at once. A real archiver that is stuck would take 30 s for that. */
     volatile boolean flushFails;
 
-    private final Map<String, Object> section = Map.of("id", "r1", "drill_days", 0, "owner", "production");
+    private final Map<String, Object> section =
+            new ConcurrentHashMap<>(Map.of("id", "r1", "drill_days", 0, "owner", "production"));
     private final PostgresSettings settings = new PostgresSettings(
             new TreeMap<>(Map.of("archive_mode", "on", "autovacuum", "off")),
             Map.of("backup", section),
@@ -130,6 +132,12 @@ final class BackedUpServer implements AutoCloseable {
                 Evidence.NONE,
                 false);
         backups.update(new Observation(name, cluster, view, settings));
+    }
+
+    /** Changes a key of postgresql.backup, as of the next HA cycle. */
+    void setBackupKey(String key, Object value) {
+        section.put(key, value);
+        observe(Map.of());
     }
 
     /** Runs a job to its end, and returns its phase and its text. */

@@ -185,6 +185,20 @@ class RestoreIT {
     }
 
     @Test
+    void aCopyIsTrustedOnlyAsLongAsItsRepository() throws Exception {
+        Map<String, Object> describe = Map.of("action", "copy");
+        server.archiveOrder(1);
+        assertThat(server.restore(LATEST)).startsWith("done").doesNotContain("not trusted");
+
+        server.setBackupKey("trusted", false);
+        assertThat(server.backups.handle(describe).toString()).contains("not trusted");
+        server.setBackupKey("trusted", true);
+        assertThat(server.backups.handle(describe).toString()).doesNotContain("not trusted");
+        server.setBackupKey("id", "r2");
+        assertThat(server.backups.handle(describe).toString()).contains("not trusted");
+    }
+
+    @Test
     void aRepositoryHasOneOwner() throws Exception {
         Map<String, Object> copy = Map.of("id", "r2", "owner", "copy");
         assertThat(server.prepare(copy)).containsEntry("has_other_owner", true);
