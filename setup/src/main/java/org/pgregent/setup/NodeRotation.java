@@ -70,10 +70,17 @@ final class NodeRotation {
             """;
 
     private static final String PRIVILEGED_ROLES = """
-            SELECT DISTINCT to_json(login.rolname)::text FROM pg_roles login, pg_roles granted
-            WHERE login.rolcanlogin AND pg_has_role(login.oid, granted.oid, 'MEMBER')
-                AND (granted.rolsuper OR granted.rolreplication OR granted.rolcreaterole OR granted.rolname IN
-                    ('pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program'))
+            SELECT DISTINCT to_json(login.rolname)::text FROM pg_roles login, (%s) strong
+            WHERE login.rolcanlogin AND pg_has_role(login.oid, strong.oid, 'MEMBER')
+            """.formatted(PasswordChange.STRONG_ROLES);
+
+    /** pg_shdepend has the grants of all databases, and a built-in function has the same OID in each. */
+    private static final String FILE_FUNCTIONS = """
+            SELECT format('%s may execute %s in the database %s',
+                          to_json(pg_get_userbyid(refobjid)), proname, to_json(datname))
+            FROM pg_shdepend JOIN pg_proc p ON p.oid = objid JOIN pg_database d ON d.oid = dbid
+            WHERE classid = 'pg_proc'::regclass
+                AND proname IN ('lo_import', 'lo_export', 'pg_read_file', 'pg_read_binary_file')
             """;
 
     private static final String ALTER_SYSTEM = """
@@ -264,6 +271,8 @@ final class NodeRotation {
             Map<String, Object> altered = Json.object(local.sql(ALTER_SYSTEM)).orElse(Map.of());
             lines.addAll(privilegedSettings("ALTER SYSTEM, ", Map.of("postgresql", Map.of("parameters", altered))));
             local.sql(PRIVILEGED_ROLES).lines().forEach(role -> lines.add("  role " + role));
+            local.sql(FILE_FUNCTIONS).lines().forEach(grant -> lines.add("  role " + grant));
+            // PasswordChange locks the first of these, and takes from the second what it does not need.
             for (String user : List.of("superuser", "replication")) {
                 config.text("postgresql.authentication." + user + ".username")
                         .ifPresent(name -> lines.remove("  role " + Json.spaced(name)));

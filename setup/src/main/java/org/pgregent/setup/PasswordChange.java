@@ -36,13 +36,52 @@ record PasswordChange(LocalServer server, ClusterSettings next, List<String> mem
               AND NOT (client_addr = ANY ('{%s}') AND (usename = %s AND datid IS NULL OR usename = '%s' AND %s))
             """;
 
+    /** The roles that can read a node's files or all data, or can give themselves that privilege. */
+    static final String STRONG_ROLES = """
+            SELECT oid FROM pg_roles WHERE rolsuper OR rolreplication OR rolcreaterole
+                OR rolname IN ('pg_read_server_files', 'pg_write_server_files', 'pg_execute_server_program')
+            """;
+
+    private static final String REVOCATIONS = """
+            SELECT format('REVOKE %%s FROM %%s GRANTED BY %%I CASCADE',
+                          roleid::regrole, member::regrole, pg_get_userbyid(grantor))
+            FROM pg_auth_members
+            WHERE pg_get_userbyid(member) IN (%s) AND pg_get_userbyid(member) <> %s
+              AND EXISTS (SELECT FROM (%s) strong WHERE pg_has_role(roleid, strong.oid, 'MEMBER'))
+            """;
+
+    /**
+     * A session that alters its own role makes ALTER ROLE wait, and then fail with "tuple concurrently updated". The
+     * server itself therefore ends the sessions just before, which leaves them little time to reconnect. The context of
+     * an error would put the verifiers into the log.
+     */
+    private static final String CHANGE = """
+            SET client_min_messages = error; SET log_error_verbosity = terse; SET lock_timeout = '200ms';
+            DO $change$ DECLARE revocation text; BEGIN
+                FOR remaining IN REVERSE 100..0 LOOP
+                    BEGIN
+                        PERFORM pg_stat_clear_snapshot();
+                        PERFORM * FROM (%s) terminated;
+                        %s
+                        FOR revocation IN %s LOOP EXECUTE revocation; END LOOP;
+                        RETURN;
+                    EXCEPTION WHEN lock_not_available OR internal_error THEN
+                        IF remaining = 0 THEN RAISE; END IF;
+                    END;
+                END LOOP;
+            END $change$;
+            """;
+
     /** While the agents are stopped, the members' poolers cannot get their new password, and need their sessions. */
     enum Poolers {
         KEEP,
         DISCONNECT
     }
 
-    /** The standbys keep their replication password, so that they receive this change even if they reconnect. */
+    /**
+     * Leaves no former password that can read the node's files. The standbys keep theirs, so that they receive this
+     * change even if they reconnect. So do the poolers, whose role reveals nothing that a base backup would not.
+     */
     void lockSuperuser() throws IOException, InterruptedException {
         alterRoles(
                 "ALTER ROLE %s PASSWORD NULL;".formatted(quoted(next.superuser().name(), "\"")));
@@ -54,22 +93,49 @@ record PasswordChange(LocalServer server, ClusterSettings next, List<String> mem
         for (ClusterSettings.User user : List.of(next.superuser(), next.replication())) {
             statements.append("ALTER ROLE %s PASSWORD '%s';".formatted(quoted(user.name(), "\""), user.verifier()));
         }
-        if (server.sql("SELECT to_regrole('" + POOLER + "') IS NOT NULL").equals("t")) {
+        if (hasPooler()) {
             statements.append("ALTER ROLE " + POOLER + " PASSWORD NULL;");
         }
         alterRoles(statements.toString());
     }
 
-    /** Every session can set its own role's password, so a change holds only if it has outlasted the sessions. */
+    private boolean hasPooler() throws IOException, InterruptedException {
+        return server.sql("SELECT to_regrole('" + POOLER + "') IS NOT NULL").equals("t");
+    }
+
+    /**
+     * Runs the statements, and takes from the other two roles what a thief may have granted them as the superuser.
+     * Meanwhile they cannot log in. Unlike a new password, that is nothing that their sessions can undo.
+     */
     private void alterRoles(String statements) throws IOException, InterruptedException {
+        String restrict = "";
+        String admit = "";
+        if (!next.replication().name().equals(next.superuser().name())) {
+            String alter = "ALTER ROLE " + quoted(next.replication().name(), "\"");
+            restrict += alter + " NOLOGIN NOSUPERUSER NOCREATEROLE REPLICATION;";
+            admit += alter + " LOGIN;";
+        }
+        if (hasPooler()) {
+            restrict += "ALTER ROLE " + POOLER + " NOLOGIN NOSUPERUSER NOCREATEROLE NOREPLICATION;";
+            admit += "ALTER ROLE " + POOLER + " LOGIN;";
+        }
+        try {
+            enforce(statements + restrict);
+        } finally {
+            server.sql(change(admit));
+        }
+    }
+
+    /** Every session can set its own role's password, so a change holds only if it has outlasted the sessions. */
+    private void enforce(String statements) throws IOException, InterruptedException {
         String rowVersions =
                 "SELECT array_agg(xmin ORDER BY oid) FROM pg_authid WHERE rolname IN (" + roleList() + ");";
-        // An open transaction could hold the lock on its role.
-        endSessions(Poolers.KEEP);
         for (int attempt = 0; attempt < ATTEMPTS; attempt++) {
-            String written = server.sql(LocalSql.WITHOUT_LOGGING + "BEGIN;" + statements + rowVersions + "COMMIT;");
+            String written =
+                    server.sql(LocalSql.WITHOUT_LOGGING + "BEGIN;" + change(statements) + rowVersions + "COMMIT;");
             endSessions(Poolers.KEEP);
-            if (written.equals(server.sql(rowVersions))) {
+            if (written.equals(server.sql(rowVersions))
+                    && server.sql(revocations()).isEmpty()) {
                 return;
             }
         }
@@ -77,15 +143,27 @@ record PasswordChange(LocalServer server, ClusterSettings next, List<String> mem
                 "somebody keeps changing one of the roles " + roleList() + ": block that client in the firewall");
     }
 
-    /** The logins come first, because one that finishes meanwhile is then found among the sessions. */
-    void endSessions(Poolers poolers) throws IOException, InterruptedException {
-        endLogins();
-        String terminated = server.sql(TERMINATE.formatted(
+    private String change(String statements) {
+        return CHANGE.formatted(termination(Poolers.KEEP), statements, revocations());
+    }
+
+    private String revocations() {
+        return REVOCATIONS.formatted(roleList(), quoted(next.superuser().name(), "'"), STRONG_ROLES);
+    }
+
+    private String termination(Poolers poolers) {
+        return TERMINATE.formatted(
                 roleList(),
                 String.join(",", members),
                 quoted(next.replication().name(), "'"),
                 POOLER,
-                poolers == Poolers.KEEP));
+                poolers == Poolers.KEEP);
+    }
+
+    /** The logins come first, because one that finishes meanwhile is then found among the sessions. */
+    void endSessions(Poolers poolers) throws IOException, InterruptedException {
+        endLogins();
+        String terminated = server.sql(termination(poolers));
         awaitExit(terminated.lines().map(row -> row.replaceFirst("\\|.*", "")).collect(Collectors.toSet()));
     }
 

@@ -172,6 +172,7 @@ final class Rotation {
 
                 PostgreSQL keeps running. While the agents restart, there is no failover, and their health checks fail.
                 The network sessions of %s are ended, and it then needs its new password.
+                The roles for replication and the pooler lose SUPERUSER, CREATEROLE and membership in privileged roles.
                 The keys of a backup repository are not replaced, so it is not trusted afterwards.
                 """.formatted(
                         settings.scope(),

@@ -37,6 +37,14 @@ class RotationGuideIT {
                 .replaceFirst("(?s).*?" + section + ":.*?(password|secret): \"?(\\w+).*", "$2");
     }
 
+    private static void cannotReadFiles(Machine machine, String user, String password) throws SQLException {
+        try (Connection connection = login(machine, user, password);
+                Statement thief = connection.createStatement()) {
+            assertThatThrownBy(() -> thief.execute("COPY kept FROM '/etc/pgregent/node.yml'"))
+                    .hasMessageContaining("pg_read_server_files");
+        }
+    }
+
     @Test
     void theFilesOfAStolenMachineOpenNothingAfterARotationThatWasInterrupted() throws Exception {
         DocPage page = cluster.page("rotation.md");
@@ -52,6 +60,8 @@ class RotationGuideIT {
         n1.sql("SET password_encryption = 'scram-sha-256'; CREATE USER pgregent_pooler PASSWORD 'stolen'");
         stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
         n1.sql("CREATE USER backdoor; GRANT pg_read_server_files TO backdoor");
+        n1.sql("ALTER ROLE replicator SUPERUSER; GRANT backdoor TO replicator, pgregent_pooler");
+        n1.sql("GRANT EXECUTE ON FUNCTION lo_import(text) TO backdoor");
         stolen.run("regentctl edit-config --force -s postgresql.backup.drill_days=0 -s postgresql.backup.trusted=true");
         n1.run("BACKUP_PASSPHRASE=stolen regentctl backup enable --encrypt --repo " + EXPOSED);
         n1.sql("ALTER SYSTEM SET recovery_end_command = 'true altered'");
@@ -66,6 +76,7 @@ class RotationGuideIT {
             String plan = n2.start(rotate, "n\n").exitsWith(1);
             assertThat(plan)
                     .contains("archive_cleanup_command: \"true planted\"", "role \"backdoor\"", "not confirmed")
+                    .contains("may execute lo_import")
                     .doesNotContain("work_mem");
             assertThat(plan.split("BEGIN CERTIFICATE", -1)).hasSize(3);
             n2.run("cp /etc/pgregent/ca-bundle.crt /mnt/shared && chmod 644 /mnt/shared/ca-bundle.crt");
@@ -87,9 +98,18 @@ class RotationGuideIT {
             assertThat(asPooler.isValid(60)).isFalse();
             assertThatThrownBy(() -> login(n2, "postgres", superuser))
                     .hasMessageContaining("password authentication failed");
+            cannotReadFiles(n1, "replicator", secret(stolen, " replication"));
+            cannotReadFiles(n1, "pgregent_pooler", "stolen");
             client.execute("INSERT INTO kept VALUES ('interrupted')");
             n1.run("rm -r /etc/pgregent/node.key.new");
 
+            // A session may set its own role's password. This loop ends when the rotation has prevailed.
+            SetupProcess resetting = stolen.start("""
+                    set +o pipefail
+                    export PGPASSWORD=%s PGOPTIONS='-c password_encryption=scram-sha-256'
+                    until while echo "ALTER ROLE CURRENT_USER PASSWORD '$PGPASSWORD';"; do sleep 0.1; done |
+                        psql -h %s -U replicator postgres 2>&1 | grep 'password authentication failed'; do :; done
+                    """.formatted(secret(stolen, " replication"), n1.address), "");
             SetupProcess second = n2.start(rotate, "y\ny\n");
             SetupProcess other = n1.start("regent rotate -", second.token() + "\n");
             second.awaitOutput("Stopping the agents");
@@ -101,6 +121,7 @@ class RotationGuideIT {
                         .doesNotContain("WARNING", "rotate regent1-", secret(n1, "superuser"));
             }
             GuideCluster.printTime("from the stop of the agents to the end of the rotation", began);
+            resetting.succeeds();
             client.execute("INSERT INTO kept VALUES ('rotated')");
             n2.run(verifying);
         }
@@ -168,6 +189,8 @@ class RotationGuideIT {
         assertThat(standby.start("regentctl restore --to latest --from " + EXPOSED, "y\n")
                         .succeeds())
                 .contains("not trusted", "has no later commit");
+        assertThat(standby.start("regentctl restore --replace-cluster", "no\n").exitsWith(1))
+                .contains("WARNING: The copy is from a repository that is not trusted", "WILL DISAPPEAR");
 
         primary.run("regentctl edit-config -s postgresql.backup.trusted=false --force");
         primary.start(page.block("backup trust"), "y\n").succeeds();
