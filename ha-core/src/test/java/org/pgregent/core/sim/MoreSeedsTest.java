@@ -25,6 +25,7 @@ class MoreSeedsTest {
         decided.addAll(SimulationTest.assertPasses(SimulationTest.SEEDS + 1, SEEDS - SimulationTest.SEEDS));
         decided.addAll(SimulationTest.rulesOfTheFirstSeeds());
         decided.addAll(SimulationTest.of(1).replacingData(true).run().rules());
+        decided.addAll(SimulationTest.of(1).losingTheMajority(true).run().rules());
         decided.addAll(rulesWhenARunningPrimaryGoesBack());
         assertEveryRuleDecided(decided);
     }
