@@ -1,5 +1,6 @@
 package org.pgregent.jdbc;
 
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
@@ -14,6 +15,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.CertificateException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.BlockingQueue;
@@ -164,24 +166,28 @@ final class AgentWatcher implements Runnable {
         CompletableFuture<?> response = AgentHttp.sendAsync(
                 http,
                 HttpRequest.newBuilder(agent.resolve("regent/topology")).build(),
-                head -> new BoundedBody<>(BodySubscribers.fromLineSubscriber(lines), true));
+                head -> new BoundedBody<>(BodySubscribers.fromSubscriber(lines), true));
         response.whenComplete((result, failure) -> {
             LOG.log(Level.DEBUG, "The event stream of " + agent + " has ended", failure);
             lines.queue.add(Optional.empty());
         });
         boolean received = false;
+        long silentAt = System.nanoTime() + SILENCE_MAX.toNanos();
         try {
             while (true) {
-                Optional<String> line = lines.queue.poll(SILENCE_MAX.toNanos(), TimeUnit.NANOSECONDS);
-                if (line == null) {
+                Optional<List<String>> arrived = lines.queue.poll(silentAt - System.nanoTime(), TimeUnit.NANOSECONDS);
+                if (arrived == null) {
                     throw new IOException("it has sent nothing for " + SILENCE_MAX.toSeconds() + " s");
-                } else if (line.isEmpty()) {
+                } else if (arrived.isEmpty()) {
                     return received;
                 }
                 lines.subscription.thenAccept(next -> next.request(1));
-                if (line.get().startsWith("data:")) {
-                    report(line.get().substring("data:".length()), true);
-                    received = true;
+                for (String line : arrived.get()) {
+                    silentAt = System.nanoTime() + SILENCE_MAX.toNanos();
+                    if (line.startsWith("data:")) {
+                        report(line.substring("data:".length()), true);
+                        received = true;
+                    }
                 }
             }
         } finally {
@@ -251,10 +257,14 @@ final class AgentWatcher implements Runnable {
         }
     }
 
-    /** Queues the lines of a response, one at a time. An empty element marks its end. */
-    private static final class Lines implements Flow.Subscriber<String> {
-        final BlockingQueue<Optional<String>> queue = new LinkedBlockingQueue<>();
+    /**
+     * Queues the lines that each part of a response completes. An empty element marks its end. The JDK's line subscriber
+     * needs quadratic time, which is several seconds for the longest line that an impostor can send.
+     */
+    private static final class Lines implements Flow.Subscriber<List<ByteBuffer>> {
+        final BlockingQueue<Optional<List<String>>> queue = new LinkedBlockingQueue<>();
         final CompletableFuture<Flow.Subscription> subscription = new CompletableFuture<>();
+        private final ByteArrayOutputStream unfinished = new ByteArrayOutputStream();
 
         @Override
         public void onSubscribe(Flow.Subscription started) {
@@ -263,8 +273,20 @@ final class AgentWatcher implements Runnable {
         }
 
         @Override
-        public void onNext(String line) {
-            queue.add(Optional.of(line));
+        public void onNext(List<ByteBuffer> parts) {
+            List<String> lines = new ArrayList<>();
+            for (ByteBuffer part : parts) {
+                while (part.hasRemaining()) {
+                    byte next = part.get();
+                    if (next == '\n') {
+                        lines.add(unfinished.toString(StandardCharsets.UTF_8).stripTrailing());
+                        unfinished.reset();
+                    } else {
+                        unfinished.write(next);
+                    }
+                }
+            }
+            queue.add(Optional.of(lines));
         }
 
         @Override
