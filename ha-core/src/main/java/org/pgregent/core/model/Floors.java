@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.SortedMap;
 import java.util.TreeMap;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +22,9 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
 
     /** How many timelines the /status key covers. A node that is away for longer has saved its own. */
     private static final int PUBLISHED_MAX = 4;
+
+    private static final Pattern TIMELINE = Pattern.compile("\\d{1,10}");
+    private static final Pattern LSN = Pattern.compile("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}");
 
     /**
      * The floor of one timeline.
@@ -135,13 +139,13 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
     }
 
     private static Optional<Timeline> timeline(@Nullable Object value) {
-        return value instanceof String text && text.matches("\\d{1,10}")
+        return value instanceof String text && TIMELINE.matcher(text).matches()
                 ? Timeline.of(Long.parseLong(text))
                 : Optional.empty();
     }
 
     private static Optional<Lsn> lsn(@Nullable Object value) {
-        return value instanceof String text && text.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}")
+        return value instanceof String text && LSN.matcher(text).matches()
                 ? Optional.of(Lsn.parse(text))
                 : Optional.empty();
     }

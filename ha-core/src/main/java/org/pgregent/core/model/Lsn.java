@@ -47,6 +47,6 @@ public record Lsn(long bytes) implements Comparable<Lsn> {
 
     @Override
     public String toString() {
-        return String.format(Locale.ROOT, "%X/%X", bytes >>> 32, bytes & 0xFFFFFFFFL);
+        return (Long.toHexString(bytes >>> 32) + "/" + Long.toHexString(bytes & 0xFFFFFFFFL)).toUpperCase(Locale.ROOT);
     }
 }

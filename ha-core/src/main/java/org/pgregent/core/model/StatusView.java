@@ -10,7 +10,7 @@ import java.util.Set;
 import java.util.TreeMap;
 
 /** The /status key, which the leader writes. {@code fields} keeps the original order and includes unknown fields. */
-public record StatusView(Map<String, Object> fields) {
+public final class StatusView {
 
     /**
      * A pgregent-specific field for the timeline that a promotion reserves. Patroni drops it when it writes the /status
@@ -39,12 +39,37 @@ public record StatusView(Map<String, Object> fields) {
     /** The pgregent-specific fields that each leader replaces or removes when it publishes its state. */
     public static final Set<String> LEADER_FIELDS = Set.of(STANDBY_LEADER, FAILOVER_SLOTS, CATALOG_XMIN, FLOORS);
 
-    public StatusView {
-        fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
+    private final Map<String, Object> fields;
+
+    /** Parsed once, because the rules read them dozens of times in each HA cycle. */
+    private final Optional<SystemFloors> floors;
+
+    private record SystemFloors(String system, Floors floors) {}
+
+    public StatusView(Map<String, Object> fields) {
+        this.fields = Collections.unmodifiableMap(new LinkedHashMap<>(fields));
+        this.floors = parseFloors(this.fields);
+    }
+
+    private static Optional<SystemFloors> parseFloors(Map<String, Object> fields) {
+        String optime = optimeOf(fields).orElse(Lsn.ZERO).toString();
+        if (fields.get(FLOORS) instanceof Map<?, ?> field && optime.equals(field.get("optime"))) {
+            String system = field.get("system") instanceof String text ? text : "";
+            return Optional.of(new SystemFloors(system, Floors.of(field)));
+        }
+        return Optional.empty();
+    }
+
+    public Map<String, Object> fields() {
+        return fields;
     }
 
     /** The leader's last WAL position. */
     public Optional<Lsn> optime() {
+        return optimeOf(fields);
+    }
+
+    private static Optional<Lsn> optimeOf(Map<String, Object> fields) {
         return fields.get("optime") instanceof Number n ? Optional.of(new Lsn(n.longValue())) : Optional.empty();
     }
 
@@ -63,12 +88,8 @@ public record StatusView(Map<String, Object> fields) {
 
     /** Returns the floors, if the last writer of this key has maintained them for this system. */
     Optional<Floors> floors(Optional<SystemId> system) {
-        return fields.get(FLOORS) instanceof Map<?, ?> field
-                        && optime().orElse(Lsn.ZERO).toString().equals(field.get("optime"))
-                        && system.map(id -> id.value().equals(field.get("system")))
-                                .orElse(true)
-                ? Optional.of(Floors.of(field))
-                : Optional.empty();
+        return floors.filter(found -> system.isEmpty() || system.get().value().equals(found.system()))
+                .map(SystemFloors::floors);
     }
 
     /** Returns a copy with these floors, and with this optime if one is given. */
@@ -117,5 +138,20 @@ public record StatusView(Map<String, Object> fields) {
             list.stream().filter(String.class::isInstance).forEach(name -> names.add(name.toString()));
         }
         return names;
+    }
+
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof StatusView status && fields.equals(status.fields);
+    }
+
+    @Override
+    public int hashCode() {
+        return fields.hashCode();
+    }
+
+    @Override
+    public String toString() {
+        return "StatusView" + fields;
     }
 }

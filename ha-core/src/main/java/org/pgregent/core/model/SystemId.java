@@ -1,11 +1,9 @@
 package org.pgregent.core.model;
 
-import java.util.regex.Pattern;
-
 /** PostgreSQL's "Database system identifier", which is the same in all data directories of one cluster. */
 public record SystemId(String value) {
 
-    private static final Pattern DIGITS = Pattern.compile("[0-9]{10,}");
+    private static final int DIGITS_MIN = 10;
 
     public SystemId {
         if (!isValid(value)) {
@@ -14,7 +12,12 @@ public record SystemId(String value) {
     }
 
     public static boolean isValid(String text) {
-        return DIGITS.matcher(text).matches();
+        for (int i = 0; i < text.length(); i++) {
+            if (text.charAt(i) < '0' || text.charAt(i) > '9') {
+                return false;
+            }
+        }
+        return text.length() >= DIGITS_MIN;
     }
 
     @Override
