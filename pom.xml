@@ -86,7 +86,7 @@
     <snappy-java.version>1.1.10.13</snappy-java.version>
     <spring-boot.version>3.5.16</spring-boot.version>
     <testcontainers.version>2.0.5</testcontainers.version>
-    <vertx.version>4.5.35</vertx.version>
+    <vertx.version>4.5.36</vertx.version>
     <zookeeper.version>3.9.7</zookeeper.version>
     <errorprone.checks>
       -Xep:EqualsGetClass:ERROR
