@@ -109,7 +109,7 @@ final class BackedUpServer implements AutoCloseable {
     }
 
     /** Stands in for an HA cycle of the leader, with this dynamic configuration. */
-    void observe(Map<String, Object> configuration) {
+    Observation observe(Map<String, Object> configuration) {
         NodeName name = node.config.name();
         PostgresView view = node.view();
         long timeline = view.wal().timeline().orElseThrow().number();
@@ -131,7 +131,9 @@ final class BackedUpServer implements AutoCloseable {
                 Optional.empty(),
                 Evidence.NONE,
                 false);
-        backups.update(new Observation(name, cluster, view, settings));
+        Observation seen = new Observation(name, cluster, view, settings);
+        backups.update(seen);
+        return seen;
     }
 
     /** Changes a key of postgresql.backup, as of the next HA cycle. */

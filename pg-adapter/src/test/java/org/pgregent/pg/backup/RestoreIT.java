@@ -14,6 +14,9 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.pg.PgFixture;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PgPass;
+import org.pgregent.pg.sql.Connections;
 
 /** Restores from a real repository, in the situations in which a copy could have less than was asked for. */
 @Tag("backup")
@@ -102,6 +105,22 @@ class RestoreIT {
         assertThat(server.restore(Map.of("to", Instant.now().toString())))
                 .startsWith("failed")
                 .contains("outside the restorable range", "the archiver is stuck");
+    }
+
+    @Test
+    void aBackupThatIsNotInTheRepositoryClosesNoGap(@TempDir Path directory) throws Exception {
+        BackupRecords records = new BackupRecords(directory.resolve(BackupRecords.FILE));
+        records.raise(BackupRecords.GAP, Instant.now());
+        BackedUpServer.awaitNextSecond();
+        // This leaves a backup history file, as a backup does that fails afterwards.
+        server.node.sql("SELECT pg_backup_start('failed', true); SELECT pg_backup_stop(false)");
+
+        PgConfig config = server.node.config;
+        Connections connections = new Connections(config, new PgPass(config.directories(), config.authentication()));
+        try (ArchiveKeeper keeper = new ArchiveKeeper(() -> config, null, connections, records)) {
+            keeper.check(server.observe(Map.of()));
+        }
+        assertThat(records.hasGap()).isTrue();
     }
 
     @Test
