@@ -260,9 +260,9 @@ class SetupInContainersIT {
                 .strip();
     }
 
-    /** Only the ZooKeeper leader listens on port 2888 (0B48). */
+    /** Only the ZooKeeper leader keeps connections (state 01) to its own port 2888 (0B48). */
     private boolean leadsZooKeeper(String machine) throws Exception {
-        return on(machine, "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 0+:0000 0A .*");
+        return on(machine, "cat /proc/net/tcp*").succeeds().matches("(?s).*:0B48 \\w+:\\w+ 01 .*");
     }
 
     private String health(String machine) throws Exception {
