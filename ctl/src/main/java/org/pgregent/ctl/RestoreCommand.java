@@ -139,7 +139,7 @@ final class RestoreCommand extends CtlCommand {
                             + dialog.state().scope() + ", and so will later changes of users and passwords.");
             terminal()
                     .println(
-                            "Replication slots begin anew, and a standby cluster must be cloned again. The configuration stays, and the former data is kept on each node.");
+                            "Replication slots are created again, and a standby cluster must be cloned again. The configuration stays, and the former data is kept on each node.");
             dialog.warnOfPlainTransfer();
             dialog.confirmName();
             Object highest = agent.ask("timeline", Map.of()).getOrDefault("highest", 0);

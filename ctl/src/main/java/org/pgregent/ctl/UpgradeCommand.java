@@ -258,7 +258,7 @@ final class UpgradeCommand extends CtlCommand {
                     + (checks.standbys().isEmpty() ? "." : ", unless you name a standby with --hold."));
         }
         lines.addAll(checks.notes());
-        lines.add("Physical slots begin anew, and a standby cluster must be cloned again."
+        lines.add("Physical slots are created again, and a standby cluster must be cloned again."
                 + (checks.lostSlots().isEmpty() ? "" : " The logical slots " + checks.lostSlots() + " will be lost."));
         if (checks.pauseSeconds() > 20) {
             lines.add("Clients fail if their own timeouts are shorter than the pause."
@@ -311,7 +311,7 @@ final class UpgradeCommand extends CtlCommand {
                                         now.version()));
         terminal()
                 .println("Each other node needs free space for a second copy of the database. Unlogged tables will be"
-                        + " empty, and logical replication from or to this cluster must be synchronized anew.");
+                        + " empty, and logical replication from or to this cluster must be synchronized again.");
         dialog.confirmName();
         follow(dialog, GenerationDialog.key(dialog.ask(held, "back", request)));
     }

@@ -32,7 +32,7 @@ final class ExposedBackups {
             return "If you have backups or a WAL archive of your own, their keys are still to be changed.";
         }
         return """
-                THE KEYS OF THE BACKUP REPOSITORY ARE STILL TO BE CHANGED. Whoever has them can read all new commits,
+                THE KEYS OF THE BACKUP REPOSITORY ARE STILL TO BE CHANGED. Anyone with them can read all new commits,
                 because archiving goes on. Until you do one of the following, nothing is restored automatically:
                   If a machine was stolen, revoke its access to the repository, and run 'regentctl backup enable'
                   with a new path, new keys and a new passphrase.

@@ -46,7 +46,8 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
     /** The stolen S3 keys should have been revoked. Their successors may then be able to read the former path. */
     private void openFormer() throws PostgresException, IOException, InterruptedException {
         if (!requested.isConfigured()) {
-            throw new PostgresException("this node has never used that repository: name an older one with --member");
+            throw new PostgresException(
+                    "this node has never used that repository: use --member to name a node that has");
         }
         List<String> former = requested.options();
         List<String> present =

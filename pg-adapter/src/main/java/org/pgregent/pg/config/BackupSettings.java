@@ -25,7 +25,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     public static final String TRUSTED = "trusted";
 
     /** Tells the operator what it means that a repository is not trusted. */
-    public static final String RISK = "Whoever has its keys can have changed a backup or the WAL, and a restore then"
+    public static final String RISK = "Anyone who has its keys can have changed a backup or the WAL, and a restore then"
             + " runs that person's programs as the user postgres.";
 
     /** The field of a request that says that the operator has confirmed a restore from an untrusted repository. */

@@ -19,7 +19,7 @@ public final class PoolerPassword {
 
     /**
      * Returns the statement, on one line, that gives the role in restored data its present password. With the one from
-     * before a rotation, the poolers could admit nobody, and whoever has the old secrets could read the verifiers.
+     * before a rotation, the poolers could admit nobody, and anyone who has the old secrets could read the verifiers.
      */
     public static String afterRestore(PgConfig.Authentication users) {
         String value = secret(users)

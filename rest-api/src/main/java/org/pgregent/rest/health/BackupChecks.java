@@ -34,15 +34,14 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
                     true,
                     "Unarchived WAL was discarded before it filled the disk, so no restore reaches the latest commits",
                     "Repair the repository, and run 'regentctl backup now'"));
+        } else if (archives && status.gap().isPresent()) {
+            findings.add(warning(
+                    Check.ARCHIVE,
+                    "The WAL archive got a gap " + ago(status.gap().get()) + ", which no recovery can cross",
+                    status.settings().isPresent()
+                            ? BACK_UP
+                            : "Take a new backup on the primary; with pg_basebackup, give it a --label"));
         }
-        status.gap()
-                .filter(any -> archives && !status.discarded())
-                .ifPresent(time -> findings.add(warning(
-                        Check.ARCHIVE,
-                        "The WAL archive got a gap " + ago(time) + ", which no recovery can cross",
-                        status.settings().isPresent()
-                                ? BACK_UP
-                                : "Take a new backup on the primary; with pg_basebackup, give it a --label")));
         if (status.settings().isPresent() && !status.settings().get().trusted()) {
             findings.add(warning(
                     Check.BACKUP,
