@@ -161,7 +161,7 @@ class SetupInContainersIT {
         assertThat(on(other, printed("refresh")).succeeds())
                 .contains(one, other, "n4")
                 .doesNotContain(lost + ",");
-        on(one, "regent renew").succeeds();
+        renewWithTheTimersUnit(one);
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println("MEASURED client errors while a node was removed and one added: " + errors.getAndSet(0));
@@ -240,6 +240,17 @@ class SetupInContainersIT {
         awaitTwoSynchronousStandbys("n3");
         powerOff("n2", "DEGRADED: .*n2 does not answer.*");
         powerOff("n4", "DOWN: .*n2 and n4 do not answer, and n3 alone is no majority.*");
+    }
+
+    /** The unit is confined, so it could fail where the command succeeds. */
+    private void renewWithTheTimersUnit(String machine) throws Exception {
+        String before = on(machine, "cat /etc/pgregent/node.crt").succeeds();
+        on(
+                        machine,
+                        "sed 's/ --if-due//' /usr/lib/systemd/system/pgregent-renew.service"
+                                + " >/run/systemd/system/renew-now.service && systemctl start renew-now")
+                .succeeds();
+        assertThat(on(machine, "cat /etc/pgregent/node.crt").succeeds()).isNotEqualTo(before);
     }
 
     private void powerOff(String machine, String headline) throws Exception {
