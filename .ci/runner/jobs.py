@@ -78,8 +78,9 @@ def cases_in(reports):
             # The check for two primaries and lost rows runs when a cluster is closed, even after a timeout.
             hidden = re.findall(r"Suppressed: [\w.]*Assertion\w*Error: \s*([^\n]*)", "" if found is None else found.text or "")
             only_waited = state == "failed" and found.get("type") in TIMEOUTS and not hidden
+            seconds = float(case.get("time", "0").replace(",", ""))  # JUnit groups the thousands.
             yield Case(case.get("classname").split("$")[0], method.group(1) if method else "", case.get("name"), state, only_waited,
-                       "\n".join([message[:2000]] + [f"and then: {line[:500]}" for line in hidden]), float(case.get("time", 0)))
+                       "\n".join([message[:2000]] + [f"and then: {line[:500]}" for line in hidden]), seconds)
 
 
 class Job:

@@ -5,6 +5,7 @@ import unittest
 
 from .__main__ import parse, select
 from .catalog import Mistake, Tree, git, matching
+from .jobs import cases_in
 from .results import Results
 from .tools import USES, groups_for
 
@@ -106,6 +107,14 @@ class RunnerTest(unittest.TestCase):
         self.assertRaisesRegex(Mistake, "has no method three", self.selected, "SlotsIT#three")
         self.append("it/src/test/java/p/GateIT.java", '\n@Tag("lnog")')
         self.assertRaisesRegex(Mistake, "unknown tag 'lnog'", self.selected, "")
+
+
+class ReportTest(unittest.TestCase):
+    def test_a_method_may_take_over_a_thousand_seconds(self):
+        with tempfile.TemporaryDirectory() as reports:
+            with open(f"{reports}/report.xml", "w", encoding="utf-8") as report:
+                report.write('<testsuite><testcase name="one()" classname="p.SlowIT" time="1,207.5"/></testsuite>')
+            self.assertEqual([case.seconds for case in cases_in(reports)], [1207.5])
 
 
 class ProjectTest(unittest.TestCase):
