@@ -155,6 +155,17 @@ final class DataAwarePeer extends QuorumPeer {
     }
 
     @Override
+    public void setTxnFactory(FileTxnSnapLog usual) {
+        try {
+            usual.close();
+            super.setTxnFactory(new DurableSnapshots(
+                    usual.getDataLogDir().getParentFile(), usual.getSnapDir().getParentFile()));
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    @Override
     public void setCnxnFactory(ServerCnxnFactory factory) {
         super.setCnxnFactory(gated(factory));
     }
