@@ -28,6 +28,16 @@ final class LocalServer {
                 -p "$(sed -n 4p "$2/postmaster.pid")" -h "$(sed -n 5p "$2/postmaster.pid")"
             """;
 
+    /**
+     * After a power failure, postmaster.pid may name another process of the same user, which pg_ctl takes for the server. A
+     * process whose directory is hidden still counts.
+     */
+    private static final String STATUS = """
+            "$1" status -D "$2" || exit
+            directory=/proc/$(head -1 "$2/postmaster.pid" | tr -d -)/cwd
+            [ ! -e "$directory" ] || [ "$directory" -ef "$2" ]
+            """;
+
     private final String dataDir;
     private final String binDir;
 
@@ -43,8 +53,9 @@ final class LocalServer {
     }
 
     boolean isRunning() throws IOException, InterruptedException {
+        String pgCtl = Path.of(binDir, "pg_ctl").toString();
         return SetupCommand.postgres()
-                        .run(List.of(Path.of(binDir, "pg_ctl").toString(), "status", "-D", dataDir), new byte[0])
+                        .shell(STATUS, new byte[0], pgCtl, dataDir)
                         .code()
                 == 0;
     }
@@ -74,6 +85,9 @@ final class LocalServer {
 
     /** Stops a server that its agent has left running. Immediate mode writes no WAL, and archives none. */
     void stop() throws IOException, InterruptedException {
+        if (!isRunning()) {
+            return;
+        }
         List<String> command = List.of(Path.of(binDir, "pg_ctl").toString(), "stop", "-m", "immediate", "-D", dataDir);
         AsUser.Result result = SetupCommand.postgres().run(command, new byte[0]);
         if (isRunning()) {
@@ -136,9 +150,8 @@ final class LocalServer {
     void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
         AsUser.Result result = SetupCommand.postgres()
                 .shell(
-                        "umask 077 && cat >\"$1.new\" && mv \"$1.new\" \"$1\"",
-                        Json.spaced(document).getBytes(StandardCharsets.UTF_8),
-                        dataDir + "/patroni.dynamic.json");
+                        "umask 077 && cat >\"$1.new\" && sync \"$1.new\" && mv \"$1.new\" \"$1\" && sync \"${1%/*}\"",
+                        Json.spaced(document).getBytes(StandardCharsets.UTF_8), dataDir + "/patroni.dynamic.json");
         if (result.code() != 0) {
             throw new SetupException(result.output().strip());
         }

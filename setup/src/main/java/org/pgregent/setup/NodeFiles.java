@@ -26,6 +26,7 @@ import org.pgregent.config.source.YamlText;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.process.AtomicFiles;
 
 /** Generates the files of a node's configuration directory. */
 final class NodeFiles {
@@ -231,7 +232,7 @@ final class NodeFiles {
         }
     }
 
-    /** Replaces a file of the configuration directory atomically. */
+    /** Replaces a file of the configuration directory atomically and durably. */
     static void replace(Path file, String content) throws IOException {
         Path next = file.resolveSibling(file.getFileName() + ".new");
         Files.deleteIfExists(next);
@@ -240,6 +241,7 @@ final class NodeFiles {
             shareWithPostgres(next);
         }
         Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFiles.sync(file.toAbsolutePath().getParent());
     }
 
     /** Lets the agent and PostgreSQL read a file, but not change it. */

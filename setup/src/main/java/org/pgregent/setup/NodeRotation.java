@@ -87,6 +87,13 @@ final class NodeRotation {
             SELECT json_object_agg(name, setting) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
             """;
 
+    /** A power failure must not bring back the former quorum after the new secret was written. */
+    private static final String ERASE_QUORUM = """
+            set -e
+            rm -rf -- "$1"/version-2 "$1"/quorum.properties* "$1"/myid "$2"/version-2 ${3:+"$3"/evidence}
+            for directory in "$@"; do [ ! -d "$directory" ] || sync -- "$directory"; done
+            """;
+
     private static final Duration WAIT_MAX = Duration.ofSeconds(60);
     private static final Duration POLL = Duration.ofMillis(250);
 
@@ -318,7 +325,7 @@ final class NodeRotation {
         String dataDir = SetupCommand.text(config, "zookeeper.embedded.data_dir");
         AsUser.Result result = SetupCommand.postgres()
                 .shell(
-                        "rm -rf -- \"$1\"/version-2 \"$1\"/quorum.properties* \"$1\"/myid \"$2\"/version-2 ${3:+\"$3\"/evidence}",
+                        ERASE_QUORUM,
                         new byte[0],
                         dataDir,
                         config.text("zookeeper.embedded.log_dir").orElse(dataDir),

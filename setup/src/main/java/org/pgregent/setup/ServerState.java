@@ -1,5 +1,6 @@
 package org.pgregent.setup;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -49,6 +50,7 @@ record ServerState(Kind kind, String detail) {
                     + " back, run 'regentctl upgrade --finish' first; otherwise wait until that work has ended");
         }
         List<String> primaries = named(states, Kind.PRIMARY);
+        List<String> toStart = new ArrayList<>();
         for (Map.Entry<String, ServerState> node : states.entrySet()) {
             ServerState state = node.getValue();
             String stopped = "PostgreSQL is not running on " + node.getKey();
@@ -57,8 +59,16 @@ record ServerState(Kind kind, String detail) {
                         stopped + ", a former primary that must not be started: use --without " + node.getKey());
             }
             if (state.kind() == Kind.STOPPED_PRIMARY || state.kind() == Kind.STOPPED_STANDBY) {
-                throw new SetupException(stopped + ": start it there with '" + state.detail() + "'");
+                toStart.add(stopped + ": start it there with '" + state.detail() + "'");
             }
+        }
+        if (named(states, Kind.STOPPED_PRIMARY).size() > 1) {
+            throw new SetupException(
+                    String.join(" and ", named(states, Kind.STOPPED_PRIMARY))
+                            + " have each stopped as a primary, so start no PostgreSQL manually: start the agents, and see 'regentctl health'");
+        }
+        if (!toStart.isEmpty()) {
+            throw new SetupException(String.join(".\n", toStart));
         }
         if (primaries.size() != 1) {
             throw new SetupException("exactly one of " + String.join(", ", states.keySet())

@@ -24,6 +24,14 @@ class RotationTest {
     }
 
     @Test
+    void allStoppedServersAreNamedAtOnceButNeverTwoPrimaries() {
+        assertThatThrownBy(() -> check("STOPPED_PRIMARY one", "STOPPED_STANDBY two"))
+                .hasMessageContainingAll("with 'one'", "with 'two'");
+        assertThatThrownBy(() -> check("STOPPED_PRIMARY one", "STOPPED_PRIMARY two"))
+                .hasMessageNotContaining("start it there");
+    }
+
+    @Test
     void aHeldStandbyIsNotStarted() {
         assertThatThrownBy(() -> check("PRIMARY 1", "BETWEEN_GENERATIONS "))
                 .hasMessageContaining("regentctl upgrade --finish")

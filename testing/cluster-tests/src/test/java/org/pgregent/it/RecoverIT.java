@@ -98,6 +98,8 @@ class RecoverIT {
         aFalseClaimDoesNotStopTheSurvivor();
         assertThat(n1.run(CHECKSUM)).isEqualTo(control);
 
+        // After a reboot, the agent or its guard can have the process ID that the postmaster had.
+        n1.run("sudo -u postgres sed -i \"1s/.*/$(cat /run/agent.pid)/\" " + DATA + "/postmaster.pid");
         SetupProcess inviting = n3.start("regent invite", "");
         assertThat(n1.start("regent join --yes", inviting.token() + "\nyes\n").exitsWith(1))
                 .contains("ERASES " + DATA, "Nothing was changed");
