@@ -13,6 +13,7 @@ import org.pgregent.core.decide.FailsafeMemory;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.FailsafeMap;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.model.TaskKind;
@@ -63,6 +64,23 @@ final class FailsafeLeader {
                         "writing the /failsafe key with the members "
                                 + wanted.apiUrls().keySet(),
                         writing(s, wanted));
+    }
+
+    /**
+     * An operator can fail over to a node that is not in the /failsafe key. Once that node has taken over the /sync key, no
+     * other can be elected. So it adds itself just before, and stays eligible even if its promotion fails.
+     */
+    static Optional<Decision> addCandidate(Situation s) {
+        Optional<String> url = s.cluster().member(s.me()).flatMap(MemberView::apiUrl);
+        if (url.isEmpty() || !s.isFailoverCandidate() || !s.failsafe().excludes(s.me(), s.cluster(), s.settings())) {
+            return Optional.empty();
+        }
+        SortedMap<String, String> urls = new TreeMap<>(s.cluster().failsafeMap().apiUrls());
+        urls.put(s.me().value(), url.get());
+        return s.then(
+                new Action.WriteFailsafe(
+                        new FailsafeMap(urls), s.cluster().failsafe().map(Versioned::version)),
+                "manual failover: adding this node to the /failsafe key");
     }
 
     /** A member that joins during a long crash recovery must be listed too, or it could not take over. */

@@ -117,6 +117,10 @@ final class SyncLeader {
      * there, could win a later election although it lacks the commits made on this node.
      */
     private static Optional<Decision> claim(Situation s, SyncView sync) {
+        Optional<Decision> listing = FailsafeLeader.addCandidate(s);
+        if (listing.isPresent()) {
+            return listing;
+        }
         return s.isFailoverCandidate() && PromotionCheck.mayLackCommits(s)
                 ? claimAlone(s, sync)
                 : write(s, sync.claimedBy(s.me()), "updating the /sync key before the promotion");

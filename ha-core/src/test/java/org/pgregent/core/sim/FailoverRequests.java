@@ -228,6 +228,10 @@ final class FailoverRequests {
         write(Optional.empty(), Optional.of(candidate.name()), Optional.empty());
     }
 
+    void withdraw() {
+        write(Optional.empty(), Optional.empty(), Optional.empty());
+    }
+
     private String other(String leader, SplittableRandom random) {
         List<String> others = cluster.nodes().stream()
                 .map(SimNode::name)

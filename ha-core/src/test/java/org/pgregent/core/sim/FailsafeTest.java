@@ -178,6 +178,38 @@ class FailsafeTest {
         });
     }
 
+    /**
+     * The candidate is then the only member of the /sync key, so no node could be elected if it stayed outside the /failsafe
+     * key. Seed 3001794 once found this.
+     */
+    @Test
+    void anUnlistedCandidateThatFailsDuringItsPromotionCanBeElectedLater() {
+        runScenario(Setup.quiet(SEED, "on,no-strict,failsafe", 30, 2, 5, 0), Mutant.NONE, () -> {
+            SimNode candidate = replicas.get(0);
+            replicas.forEach(SimNode::crashMachine);
+            run(60);
+            leader.crashMachine();
+            candidate.startAgent();
+            run(40);
+            assertThat(cluster.failsafe().isOutside(candidate)).isTrue();
+
+            cluster.operator().pause();
+            run(10);
+            cluster.failoverRequests().failOverTo(candidate);
+            for (int step = 0; step < 50_000 && !candidate.reports("promoted self"); step++) {
+                run(0.001);
+            }
+            assertThat(syncKey()).contains(candidate.name());
+            candidate.crashMachine();
+            run(40);
+            cluster.failoverRequests().withdraw();
+            cluster.operator().resumeCarefully(() -> {});
+            candidate.startAgent();
+            run(60);
+            assertThat(cluster.primary()).contains(candidate);
+        });
+    }
+
     @Test
     void aSwitchoverAfterAnOutageDoesNotWaitForTheAcceptancesToExpire() {
         runScenario(USUAL, Mutant.NONE, () -> {
@@ -253,6 +285,10 @@ class FailsafeTest {
                     cut(leader, cluster.network().dcs(), 100);
                     run(60);
                 }));
+    }
+
+    private String syncKey() {
+        return cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow();
     }
 
     private void leadWithoutTheKey() {
