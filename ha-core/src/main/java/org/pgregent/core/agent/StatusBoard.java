@@ -57,6 +57,9 @@ public final class StatusBoard {
                         p -> !p.decision().because().equals(cycle.decision().because()))
                 .orElse(true);
         last = Optional.of(cycle);
+        if (cycle.cluster().reachable()) {
+            remembered = Optional.empty();
+        }
         if (changed) {
             synchronized (changes) {
                 changes.addLast(new Change(
@@ -92,9 +95,9 @@ public final class StatusBoard {
         remembered = Optional.of(cluster);
     }
 
-    /** Returns the last cycle's cluster state or, before the first cycle, the state saved by the previous agent. */
+    /** Returns the last cycle's cluster state or, until a cycle has read the DCS, the state saved by the previous agent. */
     public Optional<ClusterView> cluster() {
-        return last.map(Cycle::cluster).or(() -> remembered);
+        return remembered.or(() -> last.map(Cycle::cluster));
     }
 
     /** Returns the current {@code retry_timeout}, the time limit for DCS calls outside the HA cycle. */

@@ -67,15 +67,28 @@ public final class CommitProbe {
                 return sample(row, commitsWait);
             }
         };
-        Sample first = sql.query("checking for commits", deadline, query);
+        Sample first = take(sql, deadline, query);
         for (Deadline end = Deadline.in(STANDSTILL); first.progress().isPresent() && !end.hasPassed(); ) {
             end.pause(POLL);
-            Sample next = sql.query("checking for commits", deadline, query);
+            Sample next = take(sql, deadline, query);
             if (!next.equals(first)) {
                 return next.progress().isPresent() ? new Result(State.COMMITS) : next.result();
             }
         }
         return first.result();
+    }
+
+    /** The shared session may have been terminated, as in a rotation. That says nothing about the server. */
+    private static Sample take(LocalSql sql, Deadline deadline, LocalSql.Work<Sample> query)
+            throws PostgresException, InterruptedException {
+        try {
+            return sql.query("checking for commits", deadline, query);
+        } catch (PostgresException e) {
+            if (deadline.hasPassed()) {
+                throw e;
+            }
+            return sql.runLong("checking for commits", deadline, query);
+        }
     }
 
     private static Sample sample(ResultSet row, boolean commitsWait) throws SQLException {

@@ -160,6 +160,11 @@ public final class Diagnostics {
         return WalArrival.isSeen(sql, sender, timeout);
     }
 
+    /** Returns the server from which the local one streams, named after its host. */
+    public Optional<Upstream> walSender(Duration timeout) {
+        return WalArrival.sender(sql, files.config().database(), timeout);
+    }
+
     /** Returns a sentence for each setting that the agent has dropped or corrected. */
     public List<String> ignoredSettings() {
         return files.warnings();

@@ -3,6 +3,8 @@ package org.pgregent.pg.observe;
 import java.sql.ResultSet;
 import java.time.Duration;
 import java.util.Optional;
+import org.pgregent.core.model.HostAndPort;
+import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Deadline;
@@ -39,6 +41,27 @@ final class WalArrival {
             Thread.currentThread().interrupt();
         }
         return false;
+    }
+
+    /** Returns the server from which the local one streams, named after its host. */
+    static Optional<Upstream> sender(LocalSql sql, String database, Duration timeout) {
+        try {
+            return sql.query("checking the WAL receiver", Deadline.in(timeout), statement -> {
+                try (ResultSet row = statement.executeQuery(RECEIVER)) {
+                    String host = row.next() ? row.getString("sender_host") : null;
+                    if (host == null || !HostAndPort.isHost(host)) {
+                        return Optional.empty();
+                    }
+                    return Optional.of(
+                            new Upstream(NodeName.describing(host), host, row.getInt("sender_port"), database));
+                }
+            });
+        } catch (PostgresException e) {
+            LOG.debug("Cannot tell from where WAL arrives", e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        return Optional.empty();
     }
 
     /** Returns the end of the received WAL, or empty unless the local server streams from this sender. */

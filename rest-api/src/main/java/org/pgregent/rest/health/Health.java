@@ -16,6 +16,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.RecoveryView;
@@ -27,7 +28,7 @@ import org.pgregent.pg.observe.CommitProbe.State;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.rest.status.LastCommit;
 
-/** Checks this node and asks the other members, on request. An answer takes little more than three seconds at most. Thread-safe. */
+/** Checks this node and asks the other members, on request. An answer takes a few seconds at most. Thread-safe. */
 public final class Health {
 
     public static final String NODE_PATH = "/regent/health/node";
@@ -114,9 +115,38 @@ public final class Health {
         reports.forEach((member, report) -> report.commits().ifPresent(state -> states.put(member, state)));
         servers.keySet().removeAll(states.keySet());
         servers.forEach((member, answer) -> answer.join().ifPresent(state -> states.put(member, state)));
+        unknownPrimary(members, states).ifPresent(host -> {
+            members.put(host, new MemberView(host, Map.of(), Optional.empty(), ""));
+            states.put(host, State.COMMITS);
+            if (board.cluster().map(ClusterView::reachable).orElse(false)) {
+                // A running agent would have registered.
+                silent.add(host);
+            }
+        });
         Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join(), clock.wall());
         List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
         return HealthJson.of(survey, findings, degradedFor(findings));
+    }
+
+    /**
+     * Returns the upstream's host if it is a primary that is not among the known members. This happens after a start
+     * during a DCS outage, or after a rotation has emptied the DCS.
+     */
+    private Optional<NodeName> unknownPrimary(Map<NodeName, MemberView> members, Map<NodeName, State> states) {
+        boolean knowsNoPrimary = Set.of(State.STANDBY, State.STOPPED).containsAll(states.values());
+        boolean followsAnotherCluster =
+                board.cluster().map(ClusterView::isStandbyCluster).orElse(false);
+        if (!knowsNoPrimary || followsAnotherCluster || states.get(name) != State.STANDBY) {
+            return Optional.empty();
+        }
+        List<Upstream> asked = members.values().stream()
+                .flatMap(member -> member.asUpstream().stream())
+                .toList();
+        return diagnostics
+                .walSender(QUERY_TIMEOUT)
+                .filter(sender -> asked.stream().noneMatch(sender::hasAddressOf))
+                .filter(sender -> diagnostics.stateOf(sender, QUERY_TIMEOUT).equals(Optional.of(State.COMMITS)))
+                .map(Upstream::name);
     }
 
     private Optional<Finding> removal() {

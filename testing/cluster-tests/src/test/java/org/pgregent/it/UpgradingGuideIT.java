@@ -22,6 +22,7 @@ class UpgradingGuideIT {
         cluster.node(1).sql("CREATE TABLE kept AS SELECT 1");
         String started = cluster.node(1).sql("SELECT pg_postmaster_start_time()");
         cluster.node(1).run(page.block("pause main"));
+        anAgentThatKnowsNoMemberStillFindsThePrimary();
         for (int number : new int[] {3, 2, 1}) {
             cluster.node(number).run(page.block("systemctl restart"));
             cluster.node(number)
@@ -39,5 +40,15 @@ class UpgradingGuideIT {
         for (Machine machine : cluster.nodes()) {
             machine.awaitTrue("pg_postmaster_start_time() > '" + before + "' FROM kept");
         }
+    }
+
+    /** The agents of a rotation start in the same situation. */
+    private void anAgentThatKnowsNoMemberStillFindsThePrimary() throws Exception {
+        cluster.onAll("systemctl stop pgregent");
+        cluster.node(2).run("systemctl start pgregent");
+        cluster.node(2).await("regentctl health || true", "^DEGRADED: " + cluster.node(1).address + " is the primary");
+        cluster.node(1).run("systemctl start pgregent");
+        cluster.node(3).run("systemctl start pgregent");
+        cluster.node(1).await("regentctl list", "Leader.*n2.*n3");
     }
 }
