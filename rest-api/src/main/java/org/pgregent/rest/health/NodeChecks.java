@@ -44,6 +44,7 @@ public final class NodeChecks {
     private static final int DISK_CRITICAL_PERCENT = 3;
     private static final long XID_AGE_WARNING = 1_500_000_000;
     private static final long XID_AGE_CRITICAL = 2_000_000_000;
+    private static final long PAGE_BYTES = 8192;
     private static final long LAG_MIN = 1 << 20;
 
     /** The default of wal_keep_size. A slot that retains less WAL costs nothing. */
@@ -238,6 +239,10 @@ public final class NodeChecks {
                 if (Files.exists(directory) && seen.add(space.device())) {
                     report.details().putIfAbsent(NodeReport.DISK_FREE, space.usable());
                     disk(name, directory, space.used(), space.usable()).ifPresent(findings::add);
+                }
+                // On a full WAL volume, PostgreSQL runs until it has used its recycled segments, and then stops.
+                if (directory.equals(dataDir) && space.used() > 0 && space.usable() < PAGE_BYTES) {
+                    report.facts().add(Fact.DISK_FULL);
                 }
             } catch (IOException e) {
                 findings.add(warning(

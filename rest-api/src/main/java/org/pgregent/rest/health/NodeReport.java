@@ -45,6 +45,8 @@ record NodeReport(
         CANNOT_LEAD,
         /** The other nodes and the DCS reject new connections from and to this node. */
         CERTIFICATE_EXPIRED,
+        /** No table can grow. */
+        DISK_FULL,
         /** This agent contains a DCS server. */
         HOSTS_DCS_SERVER,
         /** Some or all commits do not wait until a standby has flushed them. */

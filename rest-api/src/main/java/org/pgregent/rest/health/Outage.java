@@ -74,12 +74,7 @@ record Outage(Finding cause, String forecast) {
                         VACUUM,
                         NEEDS_OPERATOR);
             case WAITS_FOR_STANDBY -> withoutStandby(survey, name, settings.sync());
-            case WAITS_FOR_DISK ->
-                new Outage(
-                        Check.DISK,
-                        "The primary " + name + " cannot write WAL",
-                        "Check its volume" + orFailOver(survey),
-                        failover);
+            case WAITS_FOR_DISK -> withoutDisk(survey, name, failover);
             case HANGS ->
                 new Outage(
                         Check.LEADER,
@@ -99,6 +94,21 @@ record Outage(Finding cause, String forecast) {
                         "If this lasts, run 'regentctl logs " + name + "'",
                         "Writes return when the promotion is complete");
         };
+    }
+
+    private static Outage withoutDisk(Survey survey, NodeName primary, String failover) {
+        if (survey.has(primary, NodeReport.Fact.DISK_FULL)) {
+            return new Outage(
+                    Check.DISK,
+                    "The disk of the primary " + primary + " is full, so writes that need a new page fail",
+                    "Enlarge the file system or free some space, but never delete files in pg_wal",
+                    "No standby takes over as long as " + primary + " can write its WAL");
+        }
+        return new Outage(
+                Check.DISK,
+                "The primary " + primary + " cannot write WAL",
+                "Check its volume" + orFailOver(survey),
+                failover);
     }
 
     private static Outage withoutDcs(Survey survey) {

@@ -58,6 +58,9 @@ record Survey(
                 && !has(name, NodeReport.Fact.LOWERS_SYNCHRONOUS_COMMIT)) {
             return State.WAITS_FOR_STANDBY;
         }
+        if (servers.get(name) == State.COMMITS && has(name, NodeReport.Fact.DISK_FULL)) {
+            return State.WAITS_FOR_DISK;
+        }
         boolean current = cluster().reachable()
                 || cycle.filter(last -> FailsafeStatus.of(last, last.atNanos()).active())
                         .isPresent();

@@ -20,6 +20,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Replica;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.Versioned;
+import org.pgregent.pg.observe.CommitProbe;
 import org.pgregent.rest.Cycles;
 
 class LagAndVersionsTest {
@@ -87,6 +88,22 @@ class LagAndVersionsTest {
                 .filteredOn(finding -> finding.problem().contains("synchronous_cross_site"))
                 .extracting(Finding::severity)
                 .containsExactly(Finding.Severity.WARNING);
+    }
+
+    @Test
+    void aPrimaryWhoseTablesCannotGrowIsDown() {
+        Cycle cycle = cycle(AGENT, 0);
+        NodeReport full = new NodeReport(List.of(), empty(), Set.of(NodeReport.Fact.DISK_FULL), List.of(), Map.of());
+        Survey survey = new Survey(
+                N1,
+                Optional.of(cycle),
+                Map.of(N1, cycle.cluster().member(N1).orElseThrow()),
+                Map.of(N1, full),
+                Set.of(),
+                Map.of(N1, CommitProbe.State.COMMITS),
+                List.of(),
+                cycle.wall());
+        assertThat(HealthJson.of(survey, List.of(), empty())).containsEntry("state", "DOWN");
     }
 
     @Test
