@@ -163,18 +163,25 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
     private Commands.Result run(
             Duration timeout, Consumer<String> onLine, List<String> arguments, Map<String, String> variables)
             throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(timeout);
         try {
             List<String> command = Stream.of(RecoveryServer.BOUND, settings.program(config), arguments)
                     .flatMap(List::stream)
                     .toList();
             Map<String, String> environment = new HashMap<>(connections.localEnvironment());
             environment.putAll(variables);
-            Commands.Result result = Commands.run(command, environment, Deadline.in(timeout), onLine);
+            Commands.Result result = Commands.run(command, environment, deadline, onLine);
             if (!result.isSuccess()) {
                 throw new PostgresException(
                         lackOfRoom().map(full -> full + "; ").orElse("") + errorOf(result));
             }
             return result;
+        } catch (PostgresException e) {
+            if (deadline.hasPassed()) {
+                throw new PostgresException(
+                        "the repository has not answered within " + timeout.toSeconds() + " s: " + e.getMessage(), e);
+            }
+            throw e;
         } catch (IOException e) {
             throw new PostgresException("cannot run pgBackRest: " + DataDirectory.reason(e), e);
         }
