@@ -38,6 +38,8 @@ public final class ProgramLog {
             Map.entry("org.apache.curator", Level.OFF),
             Map.entry("org.apache.http", Level.OFF),
             Map.entry("org.apache.zookeeper", Level.ERROR),
+            // With TLS, this prints a stack trace for each expired session, which the plug-in reports itself.
+            Map.entry("org.apache.zookeeper.ClientCnxnSocketNetty", Level.OFF),
             Map.entry("org.apache.zookeeper.server.NettyServerCnxn", Level.OFF),
             Map.entry("org.apache.zookeeper.server.NettyServerCnxnFactory", Level.OFF),
             Map.entry("org.apache.zookeeper.server.quorum", Level.OFF),

@@ -36,6 +36,7 @@ class QuietLibrariesTest {
                 "io.vertx.core.impl.ContextImpl",
                 "org.apache.curator.ConnectionState",
                 "org.apache.http.impl.execchain.RetryExec",
+                "org.apache.zookeeper.ClientCnxnSocketNetty",
                 "org.apache.zookeeper.server.quorum.QuorumCnxManager"
             })
     void dcsClientLoggersAreSilenced(String logger) {
