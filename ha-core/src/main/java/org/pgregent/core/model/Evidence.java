@@ -88,14 +88,16 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
     /** A node that is a primary while this cluster has its own has been made a cluster of its own. */
     private static boolean hasLeft(NodeName name, ClusterView dcs, NodeView node) {
         PeerAnswers peers = node.peers();
+        if (peers.answers().stream().noneMatch(answer -> answer.name().equals(name) && answer.writable())) {
+            return false;
+        }
         boolean streams = node.postgres().isStreaming()
                 && node.postgres().upstream().filter(dcs::isMember).isPresent();
         return (streams || node.postgres().isPrimary() && dcs.isLeader(node.name()))
                 && dcs.leaderMember().filter(MemberView::reportsPrimary).isPresent()
                 && peers.queriedNanos()
                         .filter(at -> dcs.readNanos() - at < peers.maxAge().toNanos())
-                        .isPresent()
-                && peers.answers().stream().anyMatch(answer -> answer.name().equals(name) && answer.writable());
+                        .isPresent();
     }
 
     public Map<String, Object> fields() {

@@ -85,18 +85,9 @@ class SimulationTest {
         assertThat(Files.readString(Path.of("../docs/failures.md"))).contains(Liveness.REASONS);
     }
 
-    @Test
-    void theSameSeedProducesTheSameTrace() {
-        for (long seed = 1; seed <= SAMPLE; seed++) {
-            assertThat(of(seed).run().traceHash())
-                    .as("seed %d", seed)
-                    .isEqualTo(of(seed).run().traceHash());
-        }
-    }
-
     /**
-     * Another JVM has different identity hash codes and a different iteration order of {@code Set.of}. The simulation
-     * must not depend on them.
+     * Another JVM has different identity hash codes and a different iteration order of {@code Set.of}, and has not run
+     * the other tests. The simulation must not depend on any of that.
      */
     @Test
     void theSameSeedProducesTheSameTraceInAnotherJvm() throws IOException, InterruptedException {
@@ -107,6 +98,8 @@ class SimulationTest {
         }
         Process other = new ProcessBuilder(
                         Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                        "-XX:TieredStopAtLevel=1",
+                        "-XX:+UseSerialGC",
                         "-cp",
                         System.getProperty("java.class.path"),
                         SimulateMain.class.getName(),
