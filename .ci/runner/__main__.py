@@ -11,6 +11,7 @@ import time
 
 from .build import Build
 from .catalog import ROOT, SUITES, Mistake, Tree
+from .coverage import Coverage
 from .jobs import CORES, FreezeWatch, Scheduler, in_running_order, jobs_for
 from .results import Results
 from .tools import install_tools
@@ -24,7 +25,7 @@ def parse(arguments):
     parser.add_argument("--all", action="append_const", dest="suites", const="all", default=[])
     parser.add_argument("--suite", action="append", dest="suites", choices=SUITES)
     parser.add_argument("--tag", action="append", dest="tags", default=[])
-    for flag in ("--changed", "--failed", "--status", "--list", "--lint", "--no-build", "--yes"):
+    for flag in ("--changed", "--failed", "--status", "--list", "--lint", "--coverage", "--no-build", "--only-build", "--yes"):
         parser.add_argument(flag, action="store_true")
     parser.add_argument("--minutes", type=float)
     parser.add_argument("--jobs", type=int)
@@ -33,6 +34,8 @@ def parse(arguments):
     wanted = parser.parse_intermixed_args(arguments)
     if wanted.release and not os.path.isfile(wanted.release):
         parser.error(f"{wanted.release} does not exist; bin/release --no-image creates the archive")
+    if wanted.release and wanted.coverage:
+        parser.error("--coverage measures this checkout, so it excludes --release")
     if any(number is not None and number <= 0 for number in (wanted.minutes, wanted.jobs)):
         parser.error("--minutes and --jobs need a positive number")
     wanted.is_filtered = bool(wanted.changed or wanted.failed or wanted.minutes or wanted.tags)
@@ -117,7 +120,7 @@ def run(wanted, tests, tree, results):
     tree.fingerprint()
     if not wanted.no_build:
         Build(tree).update(wanted.lint, shortcut=not wanted.suites and bool(wanted.names or wanted.failed))
-    place, done = Workplace(), []
+    place, done = Workplace(Coverage() if wanted.coverage else None), []
     try:
         if any(test.source.starts_agents for test in tests):
             place.install_program(wanted.release)
@@ -139,6 +142,8 @@ def run(wanted, tests, tree, results):
         late = scheduler.run(jobs, finished)
     finally:
         place.remove()
+        if place.coverage:
+            place.notes.append(place.coverage.report(tree))
     if late:
         place.notes.append(f"{len(late)} JVMs did not fit into {wanted.minutes:g} min; the next run begins with them")
     return summarize(wanted, done, place.notes, (time.monotonic() - began) / 60)
@@ -178,6 +183,10 @@ def summarize(wanted, jobs, notes, minutes):
 def main():
     wanted = parse(sys.argv[1:])
     tree = Tree()
+    if wanted.only_build:
+        lock_checkout()
+        Build(tree).update(wanted.lint, shortcut=False)
+        return 0
     results = Results(tree)
     tests = select(wanted, tree, results)
     if wanted.status or wanted.list:

@@ -108,6 +108,8 @@ class Job:
             java = os.path.join(ROOT, "pg-adapter/src/test/as-postgres/bin/java")
         # Only the simulator runs long enough for the optimizing compiler to pay off.
         command = [java, "-ea", "-Xmx768m", "-XX:+UseSerialGC", "-Xmn256m" if self.is_background else "-XX:TieredStopAtLevel=1"]
+        if place.coverage:
+            command.append(place.coverage.jvm_option(os.path.basename(self.reports)))
         properties = {**self.properties, "java.io.tmpdir": place.tmp, "pgregent.ttl": ttl}
         # With two cores, Java 17 would not use the common pool, and no test could notice that our code depends on it.
         properties["java.util.concurrent.ForkJoinPool.common.parallelism"] = max(2, CORES - 1)

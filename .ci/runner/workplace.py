@@ -34,7 +34,8 @@ def choose_parent():
 
 
 class Workplace:
-    def __init__(self):
+    def __init__(self, coverage=None):
+        self.coverage = coverage
         self.parent = choose_parent()
         self.directory = tempfile.mkdtemp(prefix="pgregent-", dir=self.parent)
         os.chmod(self.directory, 0o755)
@@ -55,7 +56,8 @@ class Workplace:
 
         Creating those takes seconds, so the installation is kept until a run needs another one.
         """
-        files = {"pgregent.jar": JAR, "bin/regent": f"{ROOT}/bin/regent", "bin/regentctl": f"{ROOT}/bin/regentctl"}
+        jar = self.coverage.instrumented_jar() if self.coverage else JAR
+        files = {"pgregent.jar": jar, "bin/regent": f"{ROOT}/bin/regent", "bin/regentctl": f"{ROOT}/bin/regentctl"}
         digest = hashlib.sha1(os.environ["JAVA_HOME"].encode())
         for source in [archive] if archive else files.values():
             with open(source, "rb") as file:
@@ -82,9 +84,12 @@ class Workplace:
         # The warm-ups and the agents run as other users.
         subprocess.run(["chmod", "-R", "a+rX", self.program], check=True)
         # The tests need not wait for the archive of regentctl, which works without it.
-        subprocess.Popen(["bin/regentctl", "internal-warm-up"], cwd=self.program, umask=0o022)
+        warm_up = subprocess.Popen(["bin/regentctl", "internal-warm-up"], cwd=self.program, umask=0o022)
         if subprocess.run(["bin/regent", "--version"], cwd=self.program, stdout=subprocess.DEVNULL, check=False).returncode:
             raise Mistake("'regent --version' failed, see above; no test was run")
+        if self.coverage:
+            warm_up.wait()
+            self.coverage.forget()
         open(f"{self.program}/complete", "w", encoding="ascii").close()
 
     def _installation(self, consequence, *command):
