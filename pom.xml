@@ -37,6 +37,7 @@
     <module>launcher/bundle</module>
     <module>testing/junit</module>
     <module>testing/spring-boot</module>
+    <module>testing/soak</module>
     <module>testing/cluster-tests</module>
     <module>bom</module>
     <module>bom/check</module>

@@ -1,0 +1,2 @@
+/** The cluster as its operator sees it. */
+package org.pgregent.soak.cluster;

@@ -1,0 +1,2 @@
+/** Containers, disks and an S3 server. This package knows nothing about clusters. */
+package org.pgregent.soak.machine;

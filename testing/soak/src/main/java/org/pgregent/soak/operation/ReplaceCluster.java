@@ -1,0 +1,63 @@
+package org.pgregent.soak.operation;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Predicate;
+import org.pgregent.soak.check.Commit;
+import org.pgregent.soak.check.History;
+import org.pgregent.soak.cluster.Choices;
+import org.pgregent.soak.cluster.Cluster;
+
+/** Puts the cluster back to an earlier time, which may be in a history that an earlier replacement has discarded. */
+final class ReplaceCluster extends Operation {
+    private RestoredCopy copy;
+    private History.Cut content;
+    private Predicate<Commit> onRestoredData;
+
+    ReplaceCluster(Cluster cluster, Choices choices) {
+        super(cluster, choices);
+    }
+
+    @Override
+    public boolean isPossible() {
+        return !cluster.holdsAStandby();
+    }
+
+    @Override
+    public void prepare() throws Exception {
+        int version = cluster.version();
+        List<Commit> sinceTheLastUpgrade = new ArrayList<>();
+        for (Commit commit : cluster.ledger().commits()) {
+            sinceTheLastUpgrade.add(commit);
+            if (commit.server().version() != version) {
+                sinceTheLastUpgrade.clear();
+            }
+        }
+        copy = new RestoredCopy(cluster, choices, sinceTheLastUpgrade);
+        content = copy.restore();
+        onRestoredData = cluster.workload().markData();
+    }
+
+    @Override
+    public void run() throws Exception {
+        copy.machine()
+                .start("regentctl restore --replace-cluster", Cluster.TYPED_NAME)
+                .succeeds();
+    }
+
+    @Override
+    public void resume() throws Exception {
+        Upgrade.awaitTheAgents(terminal);
+    }
+
+    @Override
+    public void verify(boolean succeeded) throws Exception {
+        if (onRestoredData.test(cluster.workload().awaitCommit())) {
+            cluster.ledger().branch(content, onRestoredData);
+            terminal.start("regentctl restore --discard-former", "y\n").succeeds();
+        } else {
+            require(!succeeded, "The replacement has succeeded, but the cluster still has its old data");
+            copy.discard();
+        }
+    }
+}
