@@ -15,7 +15,7 @@ TEST_SOURCES = "/src/test/java/"
 
 # Each suite contains the tests of these tiers.
 SUITES = {"gate": {"gate"}, "ci": {"gate", "ci"}, "all": {"gate", "ci", "all"}, "release": {"release"}}
-TIER_TAGS = {"gate", "ci", "release"}
+TIER_TAGS = {"gate", "ci", "all", "release"}
 OTHER_TAGS = {"heavy", "simulator", "versions", "current", "current-only"}
 
 # All tests run on the default version. Those tagged "versions" are repeated on the others, in the given tier.

@@ -12,7 +12,7 @@ import org.pgregent.core.decide.Rule;
 import org.pgregent.core.rules.RuleBook;
 
 /** Continues {@link SimulationTest} up to seed 600. That many seeds are needed to reach every rule. */
-@Tag("ci")
+@Tag("all")
 @Tag("simulator")
 class MoreSeedsTest {
 
