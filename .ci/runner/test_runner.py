@@ -125,7 +125,7 @@ class ProjectTest(unittest.TestCase):
             return " ".join(groups_for(select(parse(arguments.split()), tree, None), tree))
 
         self.assertIn(f"wanted=(java maven postgresql basics {groups('')})", tree.text("bin/dev/install-test-tools"))
-        self.assertEqual(groups("--suite ci"), "consul etcd haproxy network patroni pgbouncer zookeeper")
+        self.assertEqual(groups("--suite ci"), "consul curl etcd haproxy network patroni pgbouncer zookeeper")
         self.assertEqual(groups("--all"), " ".join(USES))
         self.assertEqual(groups("ConsulContractIT EtcdSettingsTest"), "consul")
         self.assertIn("etcd", groups("LostKeysIT"))

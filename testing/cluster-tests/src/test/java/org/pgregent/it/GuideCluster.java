@@ -169,7 +169,7 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
     @Override
     public void beforeEach(ExtensionContext context) throws Exception {
         directory = Files.createTempDirectory("guide-");
-        installTools("guides");
+        installTools("guides", "network");
         Files.writeString(directory.resolve("systemctl"), SYSTEMCTL);
         onHost("install", "-d", "-m", "755", "-o", "postgres", directory.toString(), directory + "/repository");
         StartQueue.awaitTurn();
@@ -189,6 +189,21 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
                         .collect(Collectors.joining()));
         onAll(CONFIGURE);
         node(1).awaitStandbys();
+    }
+
+    /** Makes a version of PostgreSQL, such as 18 or 17.10, the one that all machines have under its major version. */
+    void installPostgres(String version) throws Exception {
+        Path source = Path.of(installTools("--postgres", version)).getParent();
+        Path place = Path.of("/usr/lib/postgresql", version.split("\\.")[0]);
+        if (!source.equals(place)) {
+            onAll("rm -rf " + place + "; ln -s " + source + " " + place);
+        }
+    }
+
+    /** Gives all machines the pgBackRest and PgBouncer of Debian testing. Those of Debian 12 are too old for PostgreSQL 18. */
+    void installCurrentTools() throws Exception {
+        Path tools = Path.of(InitFiles.currentPgBouncer()).getParent();
+        onAll("ln -sf " + tools + "/pgbackrest /usr/bin; ln -sf " + tools + "/pgbouncer /usr/sbin");
     }
 
     /** Runs bin/dev/install-test-tools, and returns the last line of its output. */

@@ -2,7 +2,6 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.nio.file.Path;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -23,13 +22,10 @@ class MajorUpgradeIT {
     final GuideCluster cluster = new GuideCluster(false);
 
     private void installPrograms() throws Exception {
-        Path tools = Path.of(InitFiles.currentPgBouncer()).getParent();
-        cluster.onAll("ln -sf " + tools + "/pgbackrest /usr/bin; ln -sf " + tools
-                + "/pgbouncer /usr/sbin; install -d -o postgres /var/lib/postgresql/space");
-        for (String other : List.of("18", "19")) {
-            cluster.onAll("[ -e /usr/lib/postgresql/" + other + " ] || ln -s "
-                    + Path.of(cluster.installTools("--postgres", other)).getParent() + " /usr/lib/postgresql/" + other);
-        }
+        cluster.installCurrentTools();
+        cluster.installPostgres("18");
+        cluster.installPostgres("19");
+        cluster.onAll("install -d -o postgres /var/lib/postgresql/space");
     }
 
     private void create() throws Exception {

@@ -31,6 +31,7 @@ import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 
 /** Attacks the ports of embedded ZooKeeper servers. Most tests share three servers with a secret and without TLS. */
+@Tag("ci")
 @Tag("dcs")
 @Timeout(value = 300, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 class QuorumAttacksIT {
