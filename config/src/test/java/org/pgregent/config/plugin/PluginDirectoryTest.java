@@ -312,9 +312,10 @@ class PluginDirectoryTest {
             assertThat(problems().get(0)).contains(jar + " belongs to the user").endsWith("chown it to root");
             assertThat(new Ownership(65534).findProblem(jar)).isEmpty();
         } else {
-            assertThat(new Ownership(self + 1).findProblem(jar).orElseThrow())
-                    .contains(jar + " belongs to the user")
-                    .contains("the user this agent runs as");
+            // The directories above the jar are this user's too, and the outermost one is named.
+            String problem = new Ownership(self + 1).findProblem(jar).orElseThrow();
+            assertThat(problem).contains(" belongs to the user", "the user this agent runs as");
+            assertThat(jar).startsWith(Path.of(problem.substring(0, problem.indexOf(" belongs to"))));
         }
     }
 }
