@@ -17,7 +17,7 @@ from .results import Results
 from .tools import install_tools
 from .workplace import Workplace
 
-LIMIT_MINUTES = {"gate": 10, "ci": 20, "all": 75, "release": 90}
+LIMIT_MINUTES = {"gate": 10, "ci": 25, "all": 75, "release": 90}
 
 
 def parse(arguments):
