@@ -42,9 +42,15 @@ class BackupIT {
                 "cd /var/lib/pgbackrest/backup; cp -a main /tmp; mount -t tmpfs -o size=$(($(du -sm main | cut -f1) + 1))m none main; cp -a /tmp/main .");
         assertThat(fails(primary, "regentctl backup now --full")).contains("check for a full disk");
         n1.await(HEALTH, "^DEGRADED.*Backups fail");
-        primary.run("umount /var/lib/pgbackrest/backup/main; mount -t tmpfs -o size=1m none /var/lib/pgbackrest");
-        assertThat(fails(primary, "regentctl backup now")).contains("the repository /var/lib/pgbackrest is full");
-        primary.run("umount -l /var/lib/pgbackrest; regentctl backup now --full");
+        // Now the repository's own directory is on a full disk too.
+        primary.run("""
+                repo=/var/lib/pgbackrest; mkdir /tmp/repo; mount --rbind $repo /tmp/repo
+                mount -t tmpfs -o size=1m none $repo
+                for part in archive backup; do mkdir $repo/$part; mount --rbind /tmp/repo/$part $repo/$part; done""");
+        assertThat(fails(primary, "regentctl backup now --full"))
+                .contains("the repository /var/lib/pgbackrest is full");
+        primary.run(
+                "umount -l /var/lib/pgbackrest; umount /var/lib/pgbackrest/backup/main; regentctl backup now --full");
         n1.await("curl -sk https://" + n1.address + ":8008/metrics", "pgregent_backup_timestamp_seconds\\S* [1-9]");
 
         // A copy that replayed this would write its old pages into the live tablespace.
