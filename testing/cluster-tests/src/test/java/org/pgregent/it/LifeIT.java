@@ -149,8 +149,7 @@ class LifeIT {
     }
 
     private void giveClients(String file) throws Exception {
-        workload.trust(
-                Files.writeString(directory.resolve(file), cluster.node(1).run("cat /etc/pgregent/" + file)));
+        workload.trust(cluster.node(1).run("cat /etc/pgregent/" + file));
     }
 
     private void checkAllNodes() throws Exception {

@@ -1,8 +1,11 @@
 package org.pgregent.soak.client;
 
+import java.io.IOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.sql.Connection;
 import java.sql.DriverManager;
 import java.sql.ResultSet;
@@ -53,7 +56,7 @@ public final class Workload implements AutoCloseable {
     private final Map<String, Writer> writers = new ConcurrentHashMap<>();
     private final AtomicInteger lastMarker = new AtomicInteger();
     private final Consumer<String> log;
-    private volatile Path caFile;
+    private final Path caFile;
 
     /** @param caFile the file that the URLs call ca.crt */
     public Workload(Path caFile, Consumer<String> log) {
@@ -88,9 +91,10 @@ public final class Workload implements AutoCloseable {
                 .formatted(address, port, NAME);
     }
 
-    /** Makes new connections verify their server with another file. */
-    public void trust(Path file) {
-        caFile = file;
+    /** Replaces the file with the CAs, as the operator does while the application runs. */
+    public void trust(String certificates) throws IOException {
+        Path draft = Files.writeString(caFile.resolveSibling("ca.new"), certificates);
+        Files.move(draft, caFile, StandardCopyOption.ATOMIC_MOVE);
     }
 
     /** Starts a client that writes whenever the URL leads to a primary. */
@@ -168,6 +172,23 @@ public final class Workload implements AutoCloseable {
     /** Throws unless the primary or standby at this address has exactly the rows of the current history. */
     public void checkRows(String address) throws SQLException, InterruptedException {
         Commit latest = awaitCommit();
+        BitSet rows = rowsAfter(latest, address);
+        ledger.check("The server at " + address, rows, new History.Cut(ledger.current(), latest.sent(), Instant.now()));
+    }
+
+    /** Throws unless the standby has the primary's rows, including those whose commits were never acknowledged. */
+    public void checkSameRows(String primary, String standby) throws SQLException, InterruptedException {
+        BitSet before = rows(primary);
+        BitSet copy = rowsAfter(awaitCommit(), standby);
+        BitSet after = rowsAfter(awaitCommit(), primary);
+        before.andNot(copy);
+        copy.andNot(after);
+        if (!before.isEmpty() || !copy.isEmpty()) {
+            throw new Violation("Unlike its primary, %s lacks the rows %s and has %s".formatted(standby, before, copy));
+        }
+    }
+
+    private BitSet rowsAfter(Commit latest, String address) throws SQLException, InterruptedException {
         BitSet rows = rows(address);
         while (!rows.get(latest.row()) && Instant.now().isBefore(latest.sent().plus(COMMIT_TIMEOUT))) {
             Thread.sleep(500);
@@ -176,7 +197,7 @@ public final class Workload implements AutoCloseable {
         if (!rows.get(latest.row())) {
             throw new Violation("The server at " + address + " has not received " + latest);
         }
-        ledger.check("The server at " + address, rows, new History.Cut(ledger.current(), latest.sent(), Instant.now()));
+        return rows;
     }
 
     private BitSet rows(String address) throws SQLException {

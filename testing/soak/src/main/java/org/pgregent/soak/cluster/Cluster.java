@@ -1,8 +1,6 @@
 package org.pgregent.soak.cluster;
 
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -100,8 +98,7 @@ public final class Cluster {
 
     /** Copies a file with CAs to the clients. It gets a new name, because a driver may cache it. */
     public void giveClients(Machine from, String file) throws IOException, InterruptedException {
-        Path copy = Files.createTempFile(site.directory(), "ca-", ".crt");
-        workload.trust(Files.writeString(copy, from.inspect("cat " + file).succeeds()));
+        workload.trust(from.inspect("cat " + file).succeeds());
     }
 
     /** Runs a statement with psql as the application's user, and returns its result. */

@@ -52,6 +52,7 @@ public final class Inspection {
         for (Machine machine : cluster.serving()) {
             cluster.workload().checkRows(machine.address());
             if (machine != cluster.primary()) {
+                cluster.workload().checkSameRows(cluster.primary().address(), machine.address());
                 machine.run(amcheck);
             }
         }
