@@ -19,7 +19,15 @@ record Planner(Choices choices) {
         if (choices.oneIn(8) && fault != Fault.KILL_COMMAND) {
             return new Step(Optional.empty(), Optional.of(fault), variant);
         }
-        return new Step(Optional.of(operation), choices.oneIn(2) ? Optional.of(fault) : Optional.empty(), variant);
+        boolean withFault = choices.oneIn(2) && !wasAlwaysInterrupted(operation, past);
+        return new Step(Optional.of(operation), withFault ? Optional.of(fault) : Optional.empty(), variant);
+    }
+
+    /** Some operations are possible only after another has completed, so faults must not prevent that for good. */
+    private static boolean wasAlwaysInterrupted(OperationType type, List<StepResult> past) {
+        boolean wasTried =
+                past.stream().anyMatch(result -> result.step().operation().equals(Optional.of(type)));
+        return wasTried && past.stream().noneMatch(result -> result.hasCompleted(type));
     }
 
     private <T> T leastDone(List<T> candidates, List<StepResult> past, BiPredicate<StepResult, T> hasDone) {
