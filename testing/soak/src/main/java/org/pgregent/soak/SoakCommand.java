@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
 import java.util.logging.LogManager;
 import java.util.stream.Stream;
 import org.pgregent.soak.check.Violation;
@@ -88,6 +89,9 @@ public final class SoakCommand implements Callable<Integer> {
                 soak.run(step);
             }
             soak.checkHealthReports();
+        } catch (ExecutionException e) {
+            fail(soak, e.getCause());
+            return 1;
         } catch (Exception e) {
             fail(soak, e);
             return 1;
@@ -104,7 +108,7 @@ public final class SoakCommand implements Callable<Integer> {
         }
     }
 
-    private void fail(Soak soak, Exception failure) throws InterruptedException {
+    private void fail(Soak soak, Throwable failure) throws InterruptedException {
         boolean explainsItself = failure instanceof Violation || failure instanceof IOException;
         if (!explainsItself) {
             failure.printStackTrace();
