@@ -8,6 +8,7 @@ import java.net.InetSocketAddress;
 import java.net.Proxy;
 import java.net.Socket;
 import java.net.SocketAddress;
+import java.net.SocketOption;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.security.cert.CertificateException;
@@ -98,6 +99,13 @@ final class Connector {
     /** Ignores the JVM's SOCKS proxy. If one is set, pgjdbc leaves the DNS lookup to it, so that is done here. */
     private static final class DirectSocket extends Socket {
 
+        /**
+         * A session whose machine is lost ends after 25 s instead of two hours, even if no agent or other server can
+         * be asked. The options are found by name, because not every platform or Java runtime has them.
+         */
+        private static final Map<String, Integer> KEEPALIVE =
+                Map.of("TCP_KEEPIDLE", 10, "TCP_KEEPINTERVAL", 5, "TCP_KEEPCOUNT", 3);
+
         DirectSocket() {
             super(Proxy.NO_PROXY);
         }
@@ -109,6 +117,16 @@ final class Connector {
             } else {
                 super.connect(server, timeout);
             }
+            for (SocketOption<?> option : supportedOptions()) {
+                Integer value = KEEPALIVE.get(option.name());
+                if (value != null) {
+                    set(option, value);
+                }
+            }
+        }
+
+        private <T> void set(SocketOption<T> option, Object value) throws IOException {
+            setOption(option, option.type().cast(value));
         }
     }
 
