@@ -241,7 +241,7 @@ final class ClusterChecks {
                         sync.strict(),
                         "There is no synchronous standby, so commits "
                                 + (sync.strict() ? "wait" : "exist only on the primary"),
-                        "Add a standby that has neither the tag nosync nor nofailover"))
+                        "Wait until a standby streams, or add one. It must have neither the tag nosync nor nofailover"))
                 .filter(any -> sync.isOn()
                         && !cluster.isStandbyCluster()
                         && cluster.activeSync()

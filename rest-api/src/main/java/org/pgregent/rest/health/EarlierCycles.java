@@ -17,8 +17,12 @@ final class EarlierCycles {
     private final Map<NodeName, MemberView> members = new TreeMap<>();
     private Optional<Long> incompleteSince = Optional.empty();
     private Optional<String> startFailure = Optional.empty();
+    private Map<String, Long> previousLag = Map.of();
+    private Map<String, Long> lag = Map.of();
 
     synchronized void onCycle(Cycle cycle) {
+        previousLag = lag;
+        lag = NodeChecks.lagging(cycle);
         ClusterView cluster = cycle.cluster();
         Set<String> absent = cluster.absentMembers();
         if (cluster.leader().isPresent()) {
@@ -44,6 +48,16 @@ final class EarlierCycles {
                         || task.failure().isPresent()
                                 && (task.kind() == TaskKind.START_PRIMARY || task.kind() == TaskKind.START_REPLICA))
                 .ifPresent(task -> startFailure = task.failure());
+    }
+
+    /**
+     * Returns the lag of the standbys that exceeded the limit in both of the last two cycles. One is not enough,
+     * because a switch to the next WAL file puts every standby megabytes behind for a moment.
+     */
+    synchronized Map<String, Long> lastingLag() {
+        Map<String, Long> lasting = new TreeMap<>(lag);
+        lasting.keySet().retainAll(previousLag.keySet());
+        return lasting;
     }
 
     /** Returns the last key of each member, including the absent ones. */

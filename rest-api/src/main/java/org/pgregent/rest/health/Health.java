@@ -74,7 +74,8 @@ public final class Health {
         this.get = get;
         this.recoveries = recoveries;
         this.checks = new BackgroundCheck<>(
-                () -> node.run(board.last(), clock.wall()).withFindings(RecoveryChecks.returned(recoveries.get())),
+                () -> node.run(board.last(), earlier.lastingLag(), clock.wall())
+                        .withFindings(RecoveryChecks.returned(recoveries.get())),
                 NodeReport.failed("The checks on " + name + " did not finish", "Check its disks and its load"));
         this.commits = new BackgroundCheck<>(
                 () -> diagnostics.commits(board.last().map(cycle -> cycle.node().postgres()), QUERY_TIMEOUT),
@@ -261,15 +262,35 @@ public final class Health {
                         Optional.empty(), MEMBER_TIMEOUT.minus(QUERY_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS)
                 .thenApply(report -> report.flatMap(NodeReport::commits));
         CompletableFuture<Optional<State>> queried = reported.thenApplyAsync(
-                        state -> state.or(() ->
-                                member.asUpstream().flatMap(server -> diagnostics.stateOf(server, QUERY_TIMEOUT))),
-                        BackgroundCheck.THREADS)
+                        state -> state.or(() -> stateWithoutReport(member)), BackgroundCheck.THREADS)
                 .completeOnTimeout(Optional.of(State.STOPPED), MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         // A primary whose WAL keeps arriving here is running, even if this agent cannot connect to it.
         CompletableFuture<Boolean> sendsWal = reported.thenApplyAsync(
                         state -> state.isEmpty() && isPrimaryThatSendsWal(member), BackgroundCheck.THREADS)
                 .completeOnTimeout(false, MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
         return queried.thenCombine(sendsWal, (state, sends) -> sends ? Optional.of(State.COMMITS) : state);
+    }
+
+    /**
+     * An agent that has just started knows only the others' API URLs. They refuse their reports until it has
+     * registered, but tell their roles to anyone.
+     */
+    private Optional<State> stateWithoutReport(MemberView member) {
+        if (member.asUpstream().isPresent()) {
+            return diagnostics.stateOf(member.asUpstream().get(), QUERY_TIMEOUT);
+        }
+        return member.apiUrl()
+                .flatMap(this::publicStatus)
+                .map(fields -> new MemberView(member.name(), fields, Optional.empty(), ""))
+                .filter(MemberView::isRunning)
+                .map(status -> status.reportsPrimary() ? State.COMMITS : State.STANDBY);
+    }
+
+    private Optional<Map<String, Object>> publicStatus(String apiUrl) {
+        return get.apply(apiUrl, QUERY_TIMEOUT)
+                .thenApply(response -> Json.object(response.body()))
+                .exceptionally(noAnswer -> Optional.empty())
+                .join();
     }
 
     private boolean isPrimaryThatSendsWal(MemberView member) {

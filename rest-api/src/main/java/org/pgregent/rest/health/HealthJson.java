@@ -78,6 +78,12 @@ final class HealthJson {
 
     /** A primary that runs knows best, because its standbys also receive the WAL of commits that never return. */
     private static String withoutWrites(Survey survey) {
+        if (survey.leader()
+                .filter(name -> survey.has(name, NodeReport.Fact.DISK_FULL))
+                .isPresent()) {
+            // Some transactions may still commit, so the time of the last one says nothing.
+            return "writes fail";
+        }
         Optional<Long> seconds = survey.leader()
                 .map(survey.reports()::get)
                 .flatMap(report -> report.number(NodeReport.WITHOUT_COMMIT))

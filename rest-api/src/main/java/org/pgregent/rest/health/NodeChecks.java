@@ -81,8 +81,7 @@ public final class NodeChecks {
         this.pooler = pooler;
     }
 
-    NodeReport run(Optional<Cycle> cycle, Instant now) throws InterruptedException {
-        Map<String, Long> lagging = cycle.map(NodeChecks::lagging).orElse(Map.of());
+    NodeReport run(Optional<Cycle> cycle, Map<String, Long> lagging, Instant now) throws InterruptedException {
         NodeReport report = new NodeReport(
                 new ArrayList<>(),
                 Optional.empty(),

@@ -49,6 +49,17 @@ class LagAndVersionsTest {
     }
 
     @Test
+    void lagIsReportedOnlyIfItLasts() {
+        EarlierCycles cycles = new EarlierCycles();
+        cycles.onCycle(cycle(AGENT, 0, replica("n2", 15 * MB)));
+        assertThat(cycles.lastingLag()).isEmpty();
+        cycles.onCycle(cycle(AGENT, 0, replica("n2", 9 * MB)));
+        assertThat(cycles.lastingLag()).isEqualTo(Map.of("n2", 9 * MB));
+        cycles.onCycle(cycle(AGENT, 0, replica("n2", 0)));
+        assertThat(cycles.lastingLag()).isEmpty();
+    }
+
+    @Test
     void replayLagIsReportedUnlessADelayIsConfigured() {
         assertThat(NodeChecks.replay(N1, cycle(AGENT, MB), false)).isEmpty();
         assertThat(NodeChecks.replay(N1, cycle(AGENT, 5 * MB), true)).isEmpty();
