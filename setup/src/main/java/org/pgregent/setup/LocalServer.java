@@ -15,6 +15,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
 import org.pgregent.pg.backup.LocalWal;
 import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.process.ServerLog;
 import org.pgregent.pg.process.VersionedBinDir;
 
 /** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
@@ -103,9 +104,10 @@ final class LocalServer {
         return new LocalWal(asOwner, new Programs(bin, Map.of()), Path.of(dataDir));
     }
 
-    /** Returns the command that starts the server in the role that it had. */
-    String startCommand() {
-        return "sudo -u postgres %s start -D %s".formatted(Path.of(binDir, "pg_ctl"), dataDir);
+    /** Returns the command that starts the server in the role that it had, and with the log that the agent uses. */
+    String startCommand(Path stateDir) {
+        return "sudo -u postgres %s start -D %s -l %s"
+                .formatted(Path.of(binDir, "pg_ctl"), dataDir, stateDir.resolve(ServerLog.NAME));
     }
 
     String sql(String statements) throws IOException, InterruptedException {

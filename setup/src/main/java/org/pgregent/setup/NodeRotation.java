@@ -263,7 +263,9 @@ final class NodeRotation {
         if (Files.exists(config.stateDir().orElseThrow().resolve(GenerationFile.WORK))) {
             return new ServerState(Kind.BETWEEN_GENERATIONS, "");
         }
-        return new ServerState(local.isStandby() ? Kind.STOPPED_STANDBY : Kind.STOPPED_PRIMARY, local.startCommand());
+        return new ServerState(
+                local.isStandby() ? Kind.STOPPED_STANDBY : Kind.STOPPED_PRIMARY,
+                local.startCommand(config.stateDir().orElseThrow()));
     }
 
     /**

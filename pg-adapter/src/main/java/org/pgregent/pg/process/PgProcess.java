@@ -47,7 +47,7 @@ public final class PgProcess implements AutoCloseable {
     public PgProcess(Programs programs, Path dataDir, Path stateDir) {
         this.programs = programs;
         this.dataDir = dataDir;
-        this.log = new ServerLog(stateDir.resolve("postmaster.log"), dataDir);
+        this.log = new ServerLog(stateDir.resolve(ServerLog.NAME), dataDir);
         this.processes = new ServerProcesses(dataDir, programs.serverName());
         this.watcher = new ExitWatcher(processes);
     }
