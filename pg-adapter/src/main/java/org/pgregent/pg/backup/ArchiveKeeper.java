@@ -100,7 +100,8 @@ final class ArchiveKeeper implements AutoCloseable {
 
     /** Retains the unarchived WAL as far as the disk allows. This never waits for the repository. */
     void check(Observation seen) throws IOException, InterruptedException, PostgresException {
-        new WalSpool(config.get()).protectDisk();
+        WalSpool spool = new WalSpool(config.get());
+        spool.protectDisk(spool.disk());
         // A server that does not archive needs no session, and is asked again when its configuration has changed.
         List<Object> now =
                 List.of(seen.postgres().postmasterId(), seen.postgres().configuration());

@@ -46,7 +46,7 @@ public record WalSpool(PgConfig config) {
             for (String name : names) {
                 Path file = config.dataDir().resolve("pg_wal").resolve(name);
                 room -= Files.size(file);
-                if (deadline.hasPassed() || room < 0 || isDiskShort()) {
+                if (deadline.hasPassed() || room < 0 || disk().isShort()) {
                     break;
                 }
                 Path draft = Files.copy(file, directory.resolve(DRAFT), StandardCopyOption.REPLACE_EXISTING);
@@ -67,10 +67,10 @@ public record WalSpool(PgConfig config) {
     }
 
     /** Deletes all copies if the database needs their space. A new primary that lacks them has recorded a gap. */
-    void protectDisk() throws IOException {
+    void protectDisk(DiskSpace disk) throws IOException {
         for (Path directory : list(root())) {
             List<Path> files = list(directory);
-            if (!files.isEmpty() && isDiskShort()) {
+            if (!files.isEmpty() && disk.isShort()) {
                 LOG.warn("Deleting {} unarchived WAL files in {}: the disk is nearly full", files.size(), directory);
                 for (Path file : files) {
                     Files.deleteIfExists(file);
@@ -79,8 +79,8 @@ public record WalSpool(PgConfig config) {
         }
     }
 
-    private boolean isDiskShort() throws IOException {
-        return DiskSpace.lackOfRoom(root(), 0).isPresent();
+    DiskSpace disk() throws IOException {
+        return DiskSpace.of(root());
     }
 
     private static List<Path> list(Path directory) throws IOException {

@@ -21,10 +21,19 @@ public record DiskSpace(long device, long used, long usable) {
     /** Returns why a copy of this size does not fit into the directory. */
     public static Optional<String> lackOfRoom(Path directory, long bytes) throws IOException {
         DiskSpace space = of(directory);
-        long needed = bytes + Math.min(RESERVE_MAX, (space.used() + space.usable()) / 10);
+        long needed = bytes + space.reserve();
         return Optional.of("the copy and a reserve for the cluster need %s MB in %s, but %s MB are free"
                         .formatted(needed >> 20, directory.getParent(), space.usable() >> 20))
                 .filter(any -> needed > space.usable());
+    }
+
+    /** Whether less than the reserve for the cluster is free. */
+    public boolean isShort() {
+        return usable < reserve();
+    }
+
+    private long reserve() {
+        return Math.min(RESERVE_MAX, (used + usable) / 10);
     }
 
     /** Measures the file system that contains the directory, or will contain it once it has been created. */

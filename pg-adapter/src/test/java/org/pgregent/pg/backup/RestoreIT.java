@@ -218,6 +218,18 @@ class RestoreIT {
     }
 
     @Test
+    void theKeysOfTheRepositoryInUseAreNotForgotten() throws Exception {
+        Map<String, Object> unused = Map.of("id", "r2", "owner", "production");
+        server.prepare(unused);
+
+        assertThat(server.backups.handle(Map.of("action", "forget", "backup", unused)))
+                .containsEntry("deleted", true);
+        assertThat(server.backups.handle(Map.of("action", "forget", "backup", Map.of("id", "r1"))))
+                .containsEntry("deleted", false);
+        assertThat(list().backups()).isNotEmpty();
+    }
+
+    @Test
     void aRepositoryHasOneOwner() throws Exception {
         Map<String, Object> copy = Map.of("id", "r2", "owner", "copy");
         assertThat(server.prepare(copy)).containsEntry("has_other_owner", true);
@@ -253,5 +265,13 @@ class RestoreIT {
         List<String> progress = new ArrayList<>();
         assertThat(rebuilt.restore(source, bin, progress::add)).isEqualTo(content);
         assertThat(progress).containsExactly("Using the database that the last attempt has restored");
+
+        assertThat(rebuilt.remove()).as("a complete restore is kept").isTrue();
+        assertThat(rebuilt.work().resolve("repository.conf")).doesNotExist();
+        Path installed = server.repository.resolveSibling("installed");
+        rebuilt.install(installed);
+        assertThat(rebuilt.remove()).isFalse();
+        assertThat(rebuilt.work()).doesNotExist();
+        assertThat(installed.resolve("global/pg_control")).exists();
     }
 }

@@ -48,6 +48,20 @@ class SlotCopierTest {
     }
 
     @Test
+    void removesOnlyTheSlotWhoseRemovalIsStaged() throws IOException {
+        Path slots = slot.getParent();
+        Files.createDirectory(slots.resolve("kept"));
+        Files.createDirectory(slots.resolve("synced"));
+        Files.createFile(Files.createDirectory(slots.resolve("synced.tmp")).resolve("remove"));
+
+        SlotCopier.install(data, LOGICAL);
+
+        assertThat(slots.toFile().list())
+                .filteredOn(name -> !name.endsWith(".tmp"))
+                .containsExactly("kept");
+    }
+
+    @Test
     void skipsASlotUnlessWalLevelIsLogical() {
         SlotCopier.install(data, Map.of("wal_level", "replica", "max_replication_slots", "2"));
         assertThat(slot).doesNotExist();

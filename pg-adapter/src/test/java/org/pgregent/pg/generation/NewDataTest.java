@@ -134,6 +134,35 @@ class NewDataTest {
     }
 
     @Test
+    void anAbandonedRestoreIsRemovedWithItsWalAndTablespaces() throws Exception {
+        data.createDirectory("pg_tblspc/7", true);
+        data.createDirectory("pg_tblspc/8", true);
+        write("space.regent-next/PG_15_1/table", "new");
+
+        data.remove();
+
+        assertThat(root.toFile().list()).containsExactlyInAnyOrder("data", "space", "wal");
+        assertThat(root.resolve("data/pg_tblspc/7/PG_15_1/table")).hasContent("former");
+        assertThat(root.resolve("data/pg_wal/segment")).hasContent("former");
+    }
+
+    /** Without a later version in PG_VERSION, nothing tells the new data's part of a tablespace from the others. */
+    @ParameterizedTest
+    @CsvSource({"18,false", "15,true", "14,true", "'',true"})
+    void anAbandonedUpgradeRemovesOnlyItsOwnPartOfATablespace(String version, boolean isLeft) throws Exception {
+        write("data.regent-next/PG_VERSION", version);
+        write("space/PG_18_1/table", "new");
+        Files.createSymbolicLink(data.directory().resolve("pg_tblspc/7"), root.resolve("space"));
+
+        data.remove();
+
+        assertThat(data.directory()).doesNotExist();
+        assertThat(Files.exists(root.resolve("space/PG_18_1"))).isEqualTo(isLeft);
+        assertThat(root.resolve("space/PG_15_1/table")).hasContent("former");
+        assertThat(root.resolve("space/PG_14_1/table")).hasContent("former");
+    }
+
+    @Test
     void equalFilesAreSentOnce() throws Exception {
         Map<String, String> files = new TreeMap<>(Map.of("base/1/7", "one", "base/2/7", "one", "base/3/7", "two"));
         for (String name : files.keySet()) {

@@ -258,6 +258,20 @@ class DataDirectoryTest {
     }
 
     @Test
+    void removalEmptiesALinkedWalDirectoryButKeepsIt() throws Exception {
+        fill();
+        Path wal = Files.createDirectory(tempDir.resolve("wal"));
+        Files.createFile(wal.resolve("000000010000000000000001"));
+        Files.deleteIfExists(data.resolve("pg_wal"));
+        Files.createSymbolicLink(data.resolve("pg_wal"), wal);
+
+        dataDirectory.remove();
+
+        assertThat(data).doesNotExist();
+        assertThat(wal).isEmptyDirectory();
+    }
+
+    @Test
     void removalFollowsOnlyTheLinksThatArePartOfTheData() throws Exception {
         fill();
         Path tablespace = tablespaceOfTwoVersions();
