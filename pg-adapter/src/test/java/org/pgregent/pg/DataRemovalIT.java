@@ -15,6 +15,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
@@ -25,6 +26,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.pg.backup.Backups;
+import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.process.PgVersions;
 
@@ -34,6 +36,8 @@ class DataRemovalIT {
             new TreeMap<>(Map.of("wal_level", "logical", "hot_standby_feedback", "on")), Map.of(), List.of());
     private static final String SLOTS =
             "SELECT string_agg(slot_name, ',' ORDER BY slot_name) FROM pg_replication_slots";
+
+    private static final Backups.Members NOBODY = (member, request, timeout) -> Map.of();
 
     @TempDir
     Path tempDir;
@@ -97,15 +101,35 @@ class DataRemovalIT {
                 PgVersions.ofDataDirectory(primary.dataDir()),
                 new WalEnd(new Timeline(1), Lsn.ZERO));
 
-        Backups.Members nobody = (member, request, timeout) -> Map.of();
-        try (Backups backups = standby.postgres.backups(nobody);
-                PgGenerations generations = standby.postgres.generations(backups, nobody, () -> {})) {
+        try (Backups backups = standby.postgres.backups(NOBODY);
+                PgGenerations generations = standby.postgres.generations(backups, NOBODY, () -> {})) {
             generations.beforeClone(Optional.of(present));
             cloneTheStandby(new PostgresSettings(LOGICAL.parameters(), fromBackup, List.of()));
         }
 
         assertThat(backup).as("the backup, which the method has used up").doesNotExist();
         assertThat(standby.view().systemId()).contains(present.system());
+    }
+
+    @Test
+    void theNextAgentRemovesWhatTheChecksOfAnUpgradeHaveLeft() throws Exception {
+        cloneTheStandby(LOGICAL);
+        ProcessHandle leftRunning = ProcessHandle.of(standby.postmasterPid()).orElseThrow();
+        Path state = primary.config.directories().stateDir();
+        Files.move(
+                standby.dataDir(),
+                Files.createDirectory(state.resolve("rehearsal")).resolve("old"));
+        Files.createDirectories(state.resolve("way-back/data"));
+
+        try (Backups backups = primary.postgres.backups(NOBODY);
+                PgGenerations generations = primary.postgres.generations(backups, NOBODY, () -> {})) {
+            generations.update(new Observation(primary.config.name(), ClusterView.UNKNOWN, primary.view(), LOGICAL));
+            await("the removal", () -> Files.notExists(state.resolve("way-back")));
+        }
+
+        assertThat(state.resolve("rehearsal")).doesNotExist();
+        await("the exit of the rehearsal's server", () -> !leftRunning.isAlive());
+        assertThat(primary.view().isPrimary()).isTrue();
     }
 
     @Test

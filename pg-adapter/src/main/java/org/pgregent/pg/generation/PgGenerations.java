@@ -180,6 +180,9 @@ public final class PgGenerations implements Generations, AutoCloseable {
 
     /** Passes on what an HA cycle has seen. Only the HA loop's thread may call this; it does not block. */
     public void update(Observation now) {
+        if (seen.isEmpty()) {
+            removeInterruptedChecks();
+        }
         seen = Optional.of(now);
         Path marker = config.dataDir().resolve(Upgrade.NEEDS_ANALYZE);
         if (own.isEmpty()
@@ -202,6 +205,25 @@ public final class PgGenerations implements Generations, AutoCloseable {
             }
         } catch (PostgresException e) {
             LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
+        }
+    }
+
+    /** A killed agent leaves the data directories of its checks, a dump of the schema, and perhaps their servers. */
+    private void removeInterruptedChecks() {
+        WayBack wayBack = new WayBack(steps.upgrade);
+        if (Files.notExists(UpgradeCheck.work(steps.upgrade)) && Files.notExists(wayBack.work())) {
+            return;
+        }
+        try {
+            check.start("removal of an interrupted check", progress -> {
+                UpgradeCheck.clear(steps.upgrade);
+                synchronized (trialLock) {
+                    wayBack.clear();
+                }
+                return "The files of the interrupted check are removed.";
+            });
+        } catch (PostgresException e) {
+            LOG.warn("The files of an interrupted check stay until the next one: {}", e.getMessage());
         }
     }
 

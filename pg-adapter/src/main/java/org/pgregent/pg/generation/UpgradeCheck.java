@@ -28,6 +28,8 @@ import org.pgregent.pg.process.ServerLog;
 
 /** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
 final class UpgradeCheck {
+    private static final String DIRECTORY = "rehearsal";
+
     /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
     private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
 
@@ -88,7 +90,7 @@ final class UpgradeCheck {
             }
             obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
             checkServer();
-            PgUpgrade tool = upgrade.tool(version, "rehearsal");
+            PgUpgrade tool = upgrade.tool(version, DIRECTORY);
             if (tool.work().resolve(".s.PGSQL.50432").toString().length() > 107) {
                 throw new PostgresException(
                         tool.work() + " is too long a path for a socket: use a shorter regent.state_dir");
@@ -210,7 +212,7 @@ final class UpgradeCheck {
     private void tryOut(PgUpgrade tool, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         Path next = tool.work().resolve("new");
-        clear(tool);
+        clear(upgrade);
         try {
             tool.initialize(tool.next(), next, List.of());
             if (seen.backup().isPresent()
@@ -249,7 +251,7 @@ final class UpgradeCheck {
                 rehearse(tool, next, progress);
             }
         } finally {
-            clear(tool);
+            clear(upgrade);
         }
     }
 
@@ -361,9 +363,16 @@ final class UpgradeCheck {
                 List.of(), tool.former(), tool.work().resolve(name), tool.work(), 5436, tool.carried());
     }
 
-    private static void clear(PgUpgrade tool) throws PostgresException, InterruptedException {
-        server(tool, "old").stop("immediate");
-        server(tool, "new").stop("immediate");
-        NewData.delete(tool.work());
+    static Path work(Upgrade upgrade) {
+        return upgrade.files.config().directories().stateDir().resolve(DIRECTORY);
+    }
+
+    /** Stops the servers of a rehearsal, and deletes its files. */
+    static void clear(Upgrade upgrade) throws PostgresException, InterruptedException {
+        Path work = work(upgrade);
+        for (String name : List.of("old", "new")) {
+            new RecoveryServer(List.of(), upgrade.programs, work.resolve(name), work, 0, Map.of()).stop("immediate");
+        }
+        NewData.delete(work);
     }
 }

@@ -170,7 +170,7 @@ record WayBack(Upgrade upgrade) {
         return Commands.run(command, Commands.C_LOCALE, deadline);
     }
 
-    private void clear() throws PostgresException, IOException, InterruptedException {
+    void clear() throws PostgresException, IOException, InterruptedException {
         try (PgProcess server = server()) {
             server.stop(StopMode.IMMEDIATE, Deadline.in(TIMEOUT));
         }
@@ -195,7 +195,7 @@ record WayBack(Upgrade upgrade) {
         return work().resolve("data");
     }
 
-    private Path work() {
+    Path work() {
         return upgrade.files.config().directories().stateDir().resolve("way-back");
     }
 
