@@ -25,8 +25,10 @@ import picocli.CommandLine.Option;
 /** The program behind bin/soak, whose help describes the options. */
 public final class SoakCommand implements Callable<Integer> {
 
+    private static final int DEFAULT_MINUTES = 30;
+
     @Option(names = "--minutes")
-    private int minutes = 30;
+    private Optional<Integer> minutes = Optional.empty();
 
     @Option(names = "--seed")
     private long seed = new SplittableRandom().nextInt(1_000_000);
@@ -82,12 +84,12 @@ public final class SoakCommand implements Callable<Integer> {
         Runtime.getRuntime().addShutdownHook(new Thread(() -> end(soak, output.resolve("index.html"))));
         try {
             soak.begin();
-            if (given.isEmpty()) {
-                search(soak, new Planner(choices));
-            }
+            Duration length = Duration.ofMinutes(minutes.orElse(given.isEmpty() ? DEFAULT_MINUTES : 0));
+            Instant end = Instant.now().plus(length);
             for (Step step : given) {
                 soak.run(step);
             }
+            search(soak, new Planner(choices), end);
             soak.checkHealthReports();
         } catch (ExecutionException e) {
             fail(soak, e.getCause());
@@ -101,8 +103,7 @@ public final class SoakCommand implements Callable<Integer> {
         return 0;
     }
 
-    private void search(Soak soak, Planner planner) throws Exception {
-        Instant end = Instant.now().plus(Duration.ofMinutes(minutes));
+    private static void search(Soak soak, Planner planner, Instant end) throws Exception {
         while (Instant.now().isBefore(end)) {
             soak.run(planner.next(soak.possibleOperations(), soak.results()));
         }
