@@ -37,6 +37,10 @@ import org.pgregent.rest.client.RestRequests;
 public final class HttpMemberApi implements MemberApi {
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
+
+    /** For HttpClient, connecting includes the TLS handshake, which takes a new JVM seconds on a busy machine. */
+    private static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
+
     private static final int BODY_MAX = 4 << 20;
 
     private final ClientConfig config;
@@ -157,7 +161,7 @@ public final class HttpMemberApi implements MemberApi {
 
     private static HttpClient client(SSLContext context) {
         return HttpClients.builder()
-                .connectTimeout(CONNECT_TIMEOUT)
+                .connectTimeout(HANDSHAKE_TIMEOUT)
                 .sslContext(context)
                 .build();
     }
