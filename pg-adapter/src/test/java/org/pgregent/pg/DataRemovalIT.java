@@ -2,6 +2,7 @@ package org.pgregent.pg;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static org.pgregent.pg.PgFixture.LONG;
 import static org.pgregent.pg.PgFixture.await;
 
@@ -130,6 +131,28 @@ class DataRemovalIT {
         assertThat(state.resolve("rehearsal")).doesNotExist();
         await("the exit of the rehearsal's server", () -> !leftRunning.isAlive());
         assertThat(primary.view().isPrimary()).isTrue();
+    }
+
+    @Test
+    void aSynchronizedSlotIsRemovedAtTheNextStart() throws Exception {
+        assumeTrue(PgVersions.FAILOVER_SLOTS.isIn(PgVersions.ofDataDirectory(primary.dataDir())), "needs version 17");
+        cloneTheStandby(LOGICAL);
+        primary.sql("SELECT pg_create_logical_replication_slot('events', 'pgoutput', failover => true)");
+        await("the synchronization of the slot", () -> {
+            primary.sql("SELECT pg_log_standby_snapshot()");
+            String end =
+                    primary.query("SELECT end_lsn FROM pg_replication_slot_advance('events', pg_current_wal_lsn())");
+            await("the replay", () -> standby.query("SELECT pg_last_wal_replay_lsn() >= '" + end + "'")
+                    .equals("t"));
+            standby.sql("SELECT pg_sync_replication_slots()");
+            return standby.query(SLOTS + " WHERE NOT temporary") != null;
+        });
+
+        standby.postgres.fetchSlots(LOGICAL, primary.upstream(), List.of("events"), LONG);
+        restartTheStandby();
+
+        assertThat(standby.query(SLOTS)).isNull();
+        assertThat(primary.query(SLOTS)).isEqualTo("b,events");
     }
 
     @Test

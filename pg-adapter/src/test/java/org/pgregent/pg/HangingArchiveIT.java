@@ -131,6 +131,10 @@ class HangingArchiveIT {
         a.postgres.startReplica(archiving, Optional.of(b.upstream()), LONG);
         await("streaming", () -> a.view().isStreaming());
 
+        String system = a.view().systemId().orElseThrow().value();
+        Path copy = a.config.directories().stateDir().resolve(Path.of("unarchived-wal", system, segment));
+        assertThat(copy).exists();
+
         // A command that was killed has left the beginning of the file.
         Files.write(archive.resolve(segment), Arrays.copyOf(content, 8192));
         Files.delete(hangs);
@@ -140,6 +144,7 @@ class HangingArchiveIT {
             await(
                     "the segment is archived",
                     () -> archive.resolve(segment).toFile().length() == content.length);
+            await("its copy is deleted", () -> Files.notExists(copy));
         }
         assertThat(Arrays.mismatch(Files.readAllBytes(archive.resolve(segment)), content))
                 .isEqualTo(-1);

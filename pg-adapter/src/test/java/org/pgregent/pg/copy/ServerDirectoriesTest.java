@@ -36,6 +36,13 @@ class ServerDirectoriesTest {
     }
 
     @Test
+    void removesTheEmptySocketLockOfAPowerFailure() throws Exception {
+        Path lock = Files.createFile(tempDir.resolve(".s.PGSQL.5432.lock"));
+        ServerDirectories.removeSocketLocks(tempDir, Map.of("unix_socket_directories", "."), "5432");
+        assertThat(lock).doesNotExist();
+    }
+
+    @Test
     void createsMissingDirectories() throws Exception {
         Path data = Files.createDirectory(tempDir.resolve("data"));
         String sockets = "@abstract, " + tempDir + "/run/a ,\"" + tempDir + "/b c\", " + tempDir;
