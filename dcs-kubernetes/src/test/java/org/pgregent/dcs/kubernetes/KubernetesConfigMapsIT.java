@@ -3,7 +3,6 @@ package org.pgregent.dcs.kubernetes;
 import org.junit.jupiter.api.Tag;
 
 /** Runs the DCS contract tests with ConfigMaps instead of Endpoints. */
-@Tag("ci")
 @Tag("dcs")
 @Tag("kubernetes")
 class KubernetesConfigMapsIT extends KubernetesContractIT {

@@ -13,7 +13,6 @@ import org.pgregent.dcs.testkit.LossyNetwork;
 import org.pgregent.dcs.zookeeper.embedded.Ensemble;
 
 /** Runs the DCS contract tests against three embedded ZooKeeper servers with a shared secret. */
-@Tag("ci")
 @Tag("dcs")
 class ZooKeeperContractIT extends DcsContract {
 
