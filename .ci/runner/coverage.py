@@ -2,9 +2,11 @@
 import csv
 import glob
 import os
+import re
 import shutil
 import subprocess
 import tempfile
+import xml.etree.ElementTree as xml
 import zipfile
 
 from .build import JAR, jdk
@@ -13,6 +15,14 @@ from .catalog import ROOT, Mistake
 VERSION = "0.8.14"
 OUTPUT = os.path.join(ROOT, "target", "coverage")
 NOT_SHIPPED = ("testing/soak", "examples/", "bom/")
+HOLD_DATA = ("pg-adapter", "setup", "dcs-zookeeper", "ha-core", "rest-api", "ctl", "launcher/agent")
+# Calls and decisions that delete or replace something, as far as their names tell.
+DESTRUCTIVE = re.compile(r"""
+    Files\.(delete|move) | "rm[ "] | "-delete" | \bDROP\b | pg_drop_
+    | \b(delete|discard|erase|setAside|retire|reinit|rewindFrom)\w*\( | \b(empty[A-Z]\w*|(remove|replace)\w*Data)\(
+    | (?<![.\w])(empty|remove|drop)\( | \b(data|dataDirectory|database|copy)\.remove\( | Content\.empty\(
+    | new\ (Action\.)?(Remove|Replace|Reinit|Rewind|SetAside|Delete|Discard|Drop)\w*\(
+""", re.VERBOSE)
 
 
 class Coverage:
@@ -67,8 +77,26 @@ class Coverage:
                      "--html", OUTPUT, "--xml", f"{OUTPUT}/all.xml", "--csv", f"{OUTPUT}/all.csv")
         with open(f"{OUTPUT}/all.csv", encoding="utf-8") as file:
             rows = list(csv.DictReader(file))
+        missed = list(unreached_destructive_lines())
+        with open(f"{OUTPUT}/destructive.txt", "w", encoding="utf-8") as file:
+            file.writelines(missed)
         return (f"COVERAGE: the runs so far have reached {share(rows, 'LINE'):.0%} of the lines and {share(rows, 'BRANCH'):.0%} "
-                "of the branches; see target/coverage/index.html")
+                f"of the branches; see target/coverage/index.html. They have missed {len(missed)} lines that seem to delete or "
+                "replace something; see target/coverage/destructive.txt")
+
+
+def unreached_destructive_lines():
+    for package in xml.parse(f"{OUTPUT}/all.xml").iter("package"):
+        for source in package.iter("sourcefile"):
+            paths = (f"{module}/src/main/java/{package.get('name')}/{source.get('name')}" for module in HOLD_DATA)
+            path = next((path for path in paths if os.path.exists(f"{ROOT}/{path}")), None)
+            if path is None:
+                continue
+            with open(f"{ROOT}/{path}", encoding="utf-8") as file:
+                lines = file.readlines()
+            for number in (int(line.get("nr")) for line in source.iter("line") if line.get("ci") == "0"):
+                if number <= len(lines) and DESTRUCTIVE.search(lines[number - 1]):
+                    yield f"{path}:{number}: {lines[number - 1].lstrip()}"
 
 
 def share(rows, counter):
