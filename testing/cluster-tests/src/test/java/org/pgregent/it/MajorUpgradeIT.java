@@ -179,7 +179,8 @@ class MajorUpgradeIT {
         assertThat(canceled.exitsWith(1)).contains("aborted");
 
         SetupProcess lost = loseIn("CONVERT", n1, n3, upgrade);
-        assertThat(lost.exitsWith(1)).contains("aborted", "n1 is no longer the leader");
+        // ZooKeeper's keys are not read atomically, so an agent may miss the member key before the leader key.
+        assertThat(lost.exitsWith(1)).containsPattern("aborted.*n1 (is no longer the leader|has left the cluster)");
         Machine second = cluster.primary(cluster.except(n1));
         second.sql("INSERT INTO kept VALUES (-1)");
         n1.run("systemctl start pgregent");
