@@ -126,6 +126,11 @@ class DataRemovalIT {
                 PgGenerations generations = primary.postgres.generations(backups, NOBODY, () -> {})) {
             generations.update(new Observation(primary.config.name(), ClusterView.UNKNOWN, primary.view(), LOGICAL));
             await("the removal", () -> Files.notExists(state.resolve("way-back")));
+            Map<?, ?> check =
+                    (Map<?, ?>) generations.handle(Map.of("action", "checked")).get("job");
+            assertThat(check.get("phase"))
+                    .as("a waiting command must not take this for its check")
+                    .isEqualTo("idle");
         }
 
         assertThat(state.resolve("rehearsal")).doesNotExist();

@@ -59,6 +59,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
 
     private final Object trialLock = new Object();
     private final Job check = new Job();
+    private final Job removal = new Job();
     private final Job analyze = new Job();
     private volatile Map<String, Object> checked = Map.of();
     private volatile Optional<Observation> seen = Optional.empty();
@@ -215,9 +216,9 @@ public final class PgGenerations implements Generations, AutoCloseable {
             return;
         }
         try {
-            check.start("removal of an interrupted check", progress -> {
-                UpgradeCheck.clear(steps.upgrade);
+            removal.start("removal of an interrupted check", progress -> {
                 synchronized (trialLock) {
+                    UpgradeCheck.clear(steps.upgrade);
                     wayBack.clear();
                 }
                 return "The files of the interrupted check are removed.";
@@ -268,9 +269,11 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 int version = (int) Manifest.number(request, "version");
                 Observation now = seen.orElseThrow(() -> new PostgresException("its agent has just started"));
                 return check.start("check for version " + version, progress -> {
-                    checked = new UpgradeCheck(
-                                    steps.upgrade, now, version, Boolean.TRUE.equals(request.get("trust_schema")))
-                            .run(progress);
+                    synchronized (trialLock) {
+                        checked = new UpgradeCheck(
+                                        steps.upgrade, now, version, Boolean.TRUE.equals(request.get("trust_schema")))
+                                .run(progress);
+                    }
                     return "The check for version " + version + " has ended.";
                 });
             }
@@ -299,6 +302,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     public void close() {
         thread.shutdownNow();
         check.cancel();
+        removal.cancel();
         analyze.cancel();
     }
 
