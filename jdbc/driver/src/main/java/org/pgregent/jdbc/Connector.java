@@ -100,7 +100,7 @@ final class Connector {
     private static final class DirectSocket extends Socket {
 
         /**
-         * A session whose machine is lost ends after 25 s instead of two hours, even if no agent or other server can
+         * The wait for a lost machine ends after 25 s instead of two hours, even if no agent or other server can
          * be asked. The options are found by name, because not every platform or Java runtime has them.
          */
         private static final Map<String, Integer> KEEPALIVE =
