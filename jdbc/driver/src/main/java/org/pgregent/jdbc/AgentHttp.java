@@ -5,6 +5,8 @@ import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.util.concurrent.CompletableFuture;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
 /** Keeps the requests to the agents independent of the application's proxy and of its use of the common pool. */
 final class AgentHttp {
@@ -16,6 +18,20 @@ final class AgentHttp {
                 .version(HttpClient.Version.HTTP_1_1)
                 .proxy(HttpClient.Builder.NO_PROXY)
                 .connectTimeout(AgentWatcher.TIMEOUT);
+    }
+
+    /**
+     * Lets the threads of a client end. They normally do once it has been collected and has no open request. Before Java
+     * 21, a response that was canceled counts as open forever, and only an interrupt of the selector thread ends them.
+     */
+    static void release(HttpClient client) {
+        Matcher id = Pattern.compile("\\((\\d+)\\)$").matcher(client.toString());
+        if (Runtime.version().feature() < 21 && id.find()) {
+            String selector = "HttpClient-" + id.group(1) + "-SelectorManager";
+            Thread.getAllStackTraces().keySet().stream()
+                    .filter(thread -> thread.getName().equals(selector))
+                    .forEach(Thread::interrupt);
+        }
     }
 
     /**

@@ -204,6 +204,7 @@ public final class Cluster implements AutoCloseable {
             watchers.clear();
             events.shutdown();
         }
+        AgentHttp.release(http);
         observers.forEach(Runnable::run);
     }
 

@@ -17,6 +17,7 @@ import java.sql.SQLException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import org.junit.jupiter.api.AfterEach;
@@ -96,6 +97,34 @@ class ClusterTest {
             }
             streams.take();
             assertThat(cluster.topology().drainStart()).isEmpty();
+        }
+    }
+
+    @Test
+    void closingDuringAnEventStreamLeavesNoThread() throws Exception {
+        agent.createContext("/regent/topology", exchange -> {
+            exchange.sendResponseHeaders(200, 0);
+            exchange.getResponseBody().write(("data: " + members(false) + "\n\n").getBytes(UTF_8));
+            exchange.getResponseBody().flush();
+        });
+        for (Thread thread : httpThreadsOfAClosedCluster()) {
+            while (thread.isAlive()) {
+                System.gc();
+                thread.join(500);
+            }
+        }
+    }
+
+    private List<Thread> httpThreadsOfAClosedCluster() throws InterruptedException {
+        Set<Thread> before = Thread.getAllStackTraces().keySet();
+        try (Cluster cluster = Cluster.connect(List.of(uri))) {
+            cluster.awaitPrimary(WAIT);
+            List<Thread> threads = Thread.getAllStackTraces().keySet().stream()
+                    .filter(thread ->
+                            !before.contains(thread) && thread.getName().startsWith("HttpClient-"))
+                    .toList();
+            assertThat(threads).isNotEmpty();
+            return threads;
         }
     }
 
