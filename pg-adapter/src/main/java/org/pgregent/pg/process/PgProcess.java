@@ -272,8 +272,7 @@ public final class PgProcess implements AutoCloseable {
             if (lock.size() >= 5 && !lock.get(4).isBlank()) {
                 Path socket =
                         Path.of(lock.get(4).trim(), ".s.PGSQL." + lock.get(3).trim() + ".lock");
-                if (Files.exists(socket)
-                        && Files.readAllLines(socket).get(0).trim().equals(Long.toString(pid))) {
+                if (Files.exists(socket) && Files.readString(socket).startsWith(pid + "\n")) {
                     Files.delete(socket);
                 }
             }
