@@ -345,6 +345,10 @@ class ExternalZooKeeperIT {
             assertThat(put(below, "/service/main/config", "{}").written()).isTrue();
             assertThat(below.readAll("/service", CALL).entries()).containsOnlyKeys("/service/main/config");
             assertThat(above.readAll("/shared", CALL).entries()).containsOnlyKeys("/shared/ours/service/main/config");
+            put(above, "/service/main/config", "another cluster's");
+            below.delete("/service/main/config", Expect.anything(), CALL);
+            assertThat(above.readAll("/shared", CALL).entries()).isEmpty();
+            assertThat(above.readAll("/service", CALL).entries()).containsOnlyKeys("/service/main/config");
         }
     }
 
