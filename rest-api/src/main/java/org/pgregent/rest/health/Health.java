@@ -281,6 +281,9 @@ public final class Health {
         }
         return member.apiUrl()
                 .flatMap(this::publicStatus)
+                // Another member may have taken over the address.
+                .filter(fields -> fields.get("patroni") instanceof Map<?, ?> agent
+                        && member.name().value().equals(agent.get("name")))
                 .map(fields -> new MemberView(member.name(), fields, Optional.empty(), ""))
                 .filter(MemberView::isRunning)
                 .map(status -> status.reportsPrimary() ? State.COMMITS : State.STANDBY);
