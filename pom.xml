@@ -26,13 +26,13 @@
     <module>dcs-consul</module>
     <module>dcs-kubernetes</module>
     <module>dcs-zookeeper</module>
-    <module>jdbc/driver</module>
-    <module>jdbc/spring-boot-starter</module>
+    <module>client/jdbc</module>
+    <module>client/spring-boot-starter</module>
     <module>host</module>
     <module>config</module>
     <module>rest-api</module>
-    <module>ctl</module>
-    <module>setup</module>
+    <module>cli/ctl</module>
+    <module>cli/setup</module>
     <module>launcher/agent</module>
     <module>launcher/bundle</module>
     <module>testing/junit</module>

@@ -106,8 +106,9 @@ class ClassPathTest {
     /** The top-level directories, from the bottom up. Test dependencies count too. */
     @Test
     void noDependencyBetweenDirectoriesPointsUp() throws IOException {
-        List<String> order = List.of(
-                "dcs-spi dcs-testkit dcs-consul dcs-etcd dcs-kubernetes dcs-zookeeper ha-core pg-adapter jdbc host config rest-api ctl setup launcher examples testing bom"
+        List<String> order =
+                List.of(("dcs-spi dcs-testkit host dcs-consul dcs-etcd dcs-kubernetes dcs-zookeeper ha-core client"
+                                + " pg-adapter config operations rest-api cli launcher examples testing bom")
                         .split(" "));
         Map<String, Integer> levels = new TreeMap<>();
         Map<String, List<String>> uses = new TreeMap<>();

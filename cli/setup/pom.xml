@@ -6,7 +6,7 @@
     <groupId>org.pgregent</groupId>
     <artifactId>pgregent-parent</artifactId>
     <version>0.1.0-SNAPSHOT</version>
-    <relativePath>../pom.xml</relativePath>
+    <relativePath>../../pom.xml</relativePath>
   </parent>
 
   <artifactId>pgregent-setup</artifactId>

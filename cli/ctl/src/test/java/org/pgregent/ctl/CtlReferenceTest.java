@@ -19,7 +19,7 @@ import picocli.CommandLine.Model.PositionalParamSpec;
 /** Checks that docs/ctl.md matches the command definitions. {@code bin/dev/write-reference} regenerates the file. */
 public class CtlReferenceTest {
 
-    private static final Path FILE = Path.of("..", "docs", "ctl.md");
+    private static final Path FILE = Path.of("../../docs/ctl.md");
 
     private static final String HEAD = """
             # regentctl
