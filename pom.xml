@@ -20,6 +20,7 @@
   <modules>
     <module>dcs-spi</module>
     <module>dcs-testkit</module>
+    <module>host</module>
     <module>ha-core</module>
     <module>pg-adapter</module>
     <module>dcs-etcd</module>
@@ -28,7 +29,6 @@
     <module>dcs-zookeeper</module>
     <module>client/jdbc</module>
     <module>client/spring-boot-starter</module>
-    <module>host</module>
     <module>config</module>
     <module>rest-api</module>
     <module>cli/ctl</module>

@@ -39,6 +39,10 @@
       <artifactId>pgregent-dcs-spi</artifactId>
     </dependency>
     <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-host</artifactId>
+    </dependency>
+    <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-api</artifactId>
     </dependency>
@@ -107,6 +111,7 @@
                   </excludes>
                   <includes>
                     <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-host</include>
                     <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>

@@ -11,13 +11,17 @@
 
   <artifactId>pgregent-host</artifactId>
   <name>pgregent :: host</name>
-  <description>Users, file ownership, signals and processes of the machine; internal</description>
+  <description>Programs, durable files, threads, waiting, TLS and socket limits; internal</description>
 
   <properties>
     <module.name>org.pgregent.host</module.name>
   </properties>
 
   <dependencies>
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+    </dependency>
     <dependency>
       <groupId>org.assertj</groupId>
       <artifactId>assertj-core</artifactId>
@@ -26,6 +30,11 @@
     <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-dcs-testkit</artifactId>
       <scope>test</scope>
     </dependency>
   </dependencies>

@@ -33,7 +33,7 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
-      <artifactId>pgregent-dcs-spi</artifactId>
+      <artifactId>pgregent-host</artifactId>
     </dependency>
     <dependency>
       <groupId>org.postgresql</groupId>
@@ -97,6 +97,7 @@
                   <includes>
                     <include>org.pgregent:pgregent-ha-core</include>
                     <include>org.pgregent:pgregent-dcs-spi</include>
+                    <include>org.pgregent:pgregent-host</include>
                     <include>org.pgregent:pgregent-dcs-testkit:*:*:test</include>
                   </includes>
                 </bannedDependencies>

@@ -48,6 +48,10 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-host</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>

@@ -9,7 +9,7 @@ import java.util.Optional;
 import org.pgregent.config.schema.SchemaCheck;
 import org.pgregent.config.schema.Section;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.TlsFiles;
 
 /** The REST API settings. The {@code outgoing} ones apply to this node's requests to other members. */
 public record RestConfig(

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFileAttributes;
 import java.nio.file.attribute.PosixFilePermission;
 import java.util.Optional;
-import org.pgregent.pg.process.DiskSpace;
+import org.pgregent.host.DiskSpace;
 
 /** Locates and checks the state directory, which holds the state that must survive a restart of the agent. */
 public final class StateDirectory {

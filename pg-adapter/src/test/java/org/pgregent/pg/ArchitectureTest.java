@@ -25,15 +25,14 @@ class ArchitectureTest {
     }
 
     @Test
-    void theAdapterDependsOnlyOnPortsModelAndThePemReader() {
+    void theAdapterDependsOnlyOnPortsModelAndHost() {
         classes()
                 .should(onlyDependOnClassesThat(resideOutsideOfPackage("org.pgregent..")
                         .or(resideInAnyPackage(
                                 "org.pgregent.pg..",
                                 "org.pgregent.core.port..",
                                 "org.pgregent.core.model..",
-                                "org.pgregent.dcs.spi.net",
-                                "org.pgregent.dcs.spi.tls"))))
+                                "org.pgregent.host.."))))
                 .check(new ClassFileImporter().importPath("target/classes"));
     }
 

@@ -18,10 +18,10 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.testkit.WatchdogPipe;
+import org.pgregent.host.ProcFs;
 import org.pgregent.pg.WatchdogConfig.Mode;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.BootClock;
-import org.pgregent.pg.process.ProcFs;
 
 /** Tests how the guard process drives the watchdog. A pipe stands in for the watchdog device. */
 @Tag("ci")

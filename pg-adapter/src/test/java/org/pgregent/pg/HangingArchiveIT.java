@@ -24,9 +24,9 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.host.ProcFs;
 import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.backup.Observation;
-import org.pgregent.pg.process.ProcFs;
 
 /** A repository that never answers must not keep a server from stopping, streaming or being promoted. */
 @Tag("versions")

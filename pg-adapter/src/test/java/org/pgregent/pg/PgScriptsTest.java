@@ -20,7 +20,7 @@ import org.pgregent.core.model.Callback.Event;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.ProcFs;
+import org.pgregent.host.ProcFs;
 
 /** Tests callbacks and other user-defined scripts, using scripts that log their arguments. */
 class PgScriptsTest {

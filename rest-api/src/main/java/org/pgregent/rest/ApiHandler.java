@@ -28,7 +28,7 @@ import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
 import org.pgregent.config.RestConfig;
 import org.pgregent.core.cluster.ClusterLayout;
-import org.pgregent.dcs.spi.net.RateLimit;
+import org.pgregent.host.net.RateLimit;
 import org.pgregent.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

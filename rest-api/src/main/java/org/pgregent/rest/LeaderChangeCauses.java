@@ -20,7 +20,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.Versioned;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.rest.metrics.LeaderChangeTimings;
 import org.pgregent.rest.metrics.LeaderChangeTimings.LeaderChange;
 import org.slf4j.Logger;

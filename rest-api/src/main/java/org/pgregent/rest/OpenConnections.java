@@ -9,7 +9,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import org.eclipse.jetty.io.Connection;
 import org.eclipse.jetty.io.ssl.SslConnection;
-import org.pgregent.dcs.spi.net.ConnectionLimit;
+import org.pgregent.host.net.ConnectionLimit;
 
 /**
  * Keeps slow or numerous clients from locking out health checks. It closes a connection that does not deliver its

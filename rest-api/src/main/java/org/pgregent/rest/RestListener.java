@@ -16,7 +16,7 @@ import org.pgregent.config.RestConfig;
 import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.config.RestConfig.Tls;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.host.tls.ReloadingTls;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -31,9 +31,9 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.metrics.Meters;
 
 /** Test fixture for one node's REST API: an in-memory DCS holding a captured Patroni cluster, and a fake PostgreSQL. */

@@ -21,9 +21,9 @@ import org.pgregent.config.RestConfig;
 import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.config.RestConfig.Tls;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.TestCertificates.Issued;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.client.HttpPeers;
 
 /** Tests the REST API with curl, and the metrics with Prometheus' promtool. */

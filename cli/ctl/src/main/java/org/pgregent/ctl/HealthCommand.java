@@ -16,7 +16,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
-import org.pgregent.dcs.spi.tls.CertificateDates;
+import org.pgregent.host.tls.CertificateDates;
 import org.pgregent.rest.health.Finding;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;

@@ -37,7 +37,7 @@ import org.bouncycastle.operator.OperatorCreationException;
 import org.bouncycastle.operator.jcajce.JcaContentSignerBuilder;
 import org.bouncycastle.util.IPAddress;
 import org.pgregent.config.Renewal;
-import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.host.tls.PemFile;
 
 /** The cluster's CA. Every database node has its key, so that any of them can renew its certificate or invite another. */
 record Authority(X509Certificate certificate, PrivateKey key) {

@@ -33,7 +33,7 @@ import org.pgregent.ctl.client.HttpMemberApi;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.host.net.Handshakes;
 import org.pgregent.pg.clients.PoolerSettings;
 import picocli.CommandLine.Option;
 

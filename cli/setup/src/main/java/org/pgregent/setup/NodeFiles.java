@@ -25,8 +25,8 @@ import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlText;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.clients.PoolerSettings;
-import org.pgregent.pg.process.AtomicFiles;
 
 /** Generates the files of a node's configuration directory. */
 final class NodeFiles {

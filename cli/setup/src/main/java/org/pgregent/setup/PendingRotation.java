@@ -9,8 +9,8 @@ import java.security.cert.X509Certificate;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.host.Scratch;
+import org.pgregent.host.tls.PemFile;
 
 /**
  * The state that a repeated rotation needs, in a directory that only root can read: the new CA, which clients may

@@ -19,7 +19,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.QuorumAdmin;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.host.tls.PemFile;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 

@@ -7,9 +7,9 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.host.MemoryLimit;
 import org.pgregent.pg.config.BackupSettings;
-import org.pgregent.pg.process.DiskSpace;
-import org.pgregent.pg.process.MemoryLimit;
 
 /**
  * What a database node has to offer.

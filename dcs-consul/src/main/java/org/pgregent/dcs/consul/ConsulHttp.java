@@ -41,9 +41,9 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.net.HttpClients;
-import org.pgregent.dcs.spi.net.OwnThreads;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.host.net.HttpClients;
+import org.pgregent.host.net.OwnThreads;
+import org.pgregent.host.tls.ReloadingTls;
 
 /**
  * Sends HTTP requests to Consul. Ecwid's consul-api library builds the requests and parses the responses, but the JDK's

@@ -11,7 +11,7 @@ import java.util.stream.Stream;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.SettingsReader;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.TlsFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsRefusedException;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.TlsFiles;
 
 class ConsulSettingsTest {
 

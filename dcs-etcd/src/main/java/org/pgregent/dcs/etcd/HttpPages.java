@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Executor;
 import org.pgregent.dcs.spi.DcsRefusedException;
-import org.pgregent.dcs.spi.net.HttpClients;
+import org.pgregent.host.net.HttpClients;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -9,8 +9,8 @@ import java.nio.file.Path;
 import java.util.Optional;
 import javax.net.ssl.SSLException;
 import org.pgregent.dcs.spi.DcsRefusedException;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 
 /**
  * The TLS files of the etcd client. Replaced files are used for new connections. An established connection is kept,

@@ -14,8 +14,8 @@ import java.util.Map;
 import java.util.Optional;
 import javax.net.ssl.SSLContext;
 import org.pgregent.dcs.spi.DcsRefusedException;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 
 /** The address of the API server and the credentials, from the pod's service account or from a kubeconfig file. */
 record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {

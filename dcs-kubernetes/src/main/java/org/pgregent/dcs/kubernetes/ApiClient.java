@@ -32,7 +32,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.DcsUnavailableException;
-import org.pgregent.dcs.spi.net.HttpClients;
+import org.pgregent.host.net.HttpClients;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

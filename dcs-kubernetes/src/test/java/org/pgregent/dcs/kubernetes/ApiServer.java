@@ -21,12 +21,12 @@ import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.dcs.spi.DcsDeadline;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.ServerProcess;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.dcs.testkit.WaitTimedOut;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 
 /**
  * Runs a real Kubernetes API server with its etcd. There is no kubelet, so pods exist only as API objects. Agents get

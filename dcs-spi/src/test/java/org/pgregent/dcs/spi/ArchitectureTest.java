@@ -11,20 +11,17 @@ import org.junit.jupiter.api.Test;
 class ArchitectureTest {
 
     @Test
-    void theSpiDependsOnlyOnJavaBaseAndTheHttpClient() {
+    void theSpiDependsOnlyOnJavaBase() {
         classes()
                 .should(onlyDependOnClassesThat(resideInAnyPackage(
                         "", // The empty package name matches primitive types and their arrays.
                         "java.io",
                         "java.lang..",
                         "java.net",
-                        "java.net.http",
                         "java.nio..",
                         "java.security..",
                         "java.time..",
                         "java.util..",
-                        "javax.crypto..",
-                        "javax.net..",
                         "org.jspecify.annotations",
                         "org.pgregent.dcs.spi..")))
                 .check(new ClassFileImporter().importPath("target/classes"));

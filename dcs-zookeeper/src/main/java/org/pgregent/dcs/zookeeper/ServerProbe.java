@@ -16,8 +16,8 @@ import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import javax.net.ssl.SSLException;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.CertificateDates;
 import org.pgregent.dcs.zookeeper.ConnectionDiagnostics.Finding;
+import org.pgregent.host.tls.CertificateDates;
 
 /** Probes each ZooKeeper server once to find out why it cannot be used, and suggests a remedy. */
 final class ServerProbe implements Supplier<Finding> {

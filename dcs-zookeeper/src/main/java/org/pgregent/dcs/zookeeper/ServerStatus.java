@@ -14,7 +14,7 @@ import java.util.function.Consumer;
 import javax.net.ssl.SSLHandshakeException;
 import javax.net.ssl.SSLSocket;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.CertificateDates;
+import org.pgregent.host.tls.CertificateDates;
 
 /** The state of a ZooKeeper server according to the four-letter command {@code srvr}, which needs no authentication. */
 public enum ServerStatus {

@@ -4,8 +4,8 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.pgregent.dcs.spi.SettingsReader;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 
 /** The TLS settings for ZooKeeper; {@code at} names the configuration section in error messages. */
 public record TlsSettings(String at, TlsFiles files) {

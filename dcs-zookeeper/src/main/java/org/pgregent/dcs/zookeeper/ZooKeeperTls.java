@@ -22,7 +22,7 @@ import javax.net.ssl.SSLSocket;
 import javax.net.ssl.X509ExtendedKeyManager;
 import org.apache.zookeeper.client.ZKClientConfig;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.host.tls.ReloadingTls;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -54,7 +54,7 @@ class ArchitectureTest {
     private static final String LOG = MAIN + ".log";
     private static final String NOTIFY = MAIN + ".notify";
     private static final String PLUGIN = CONFIG + ".plugin";
-    private static final String HOST = API + ".host";
+    private static final String HOST = API + ".host..";
     private static final String REST = API + ".rest";
     private static final String REST_CLIENT = REST + ".client";
     private static final String METRICS = REST + ".metrics";
@@ -64,14 +64,13 @@ class ArchitectureTest {
 
     private static final String SETUP = API + ".setup";
 
-    /** For each package, the other packages of these modules that it may use. */
+    /** For each package, the other packages of these modules that it may use. All may use the module host. */
     private static final Map<String, List<String>> MAY_USE = Map.ofEntries(
-            entry(HOST, List.of()),
             // Packages of the module config.
             entry(SCHEMA, List.of()),
-            entry(PLUGIN, List.of(SCHEMA, HOST)),
+            entry(PLUGIN, List.of(SCHEMA)),
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
-            entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN, HOST)),
+            entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN)),
             // Packages of the module rest-api.
             entry(STATUS, List.of()),
             entry(HEALTH, List.of(STATUS, CONFIG)),
@@ -80,20 +79,18 @@ class ArchitectureTest {
             entry(REST_CLIENT, List.of(REST, STATUS)),
             // Packages of the modules ctl and setup.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
-            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE, HOST)),
+            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
             entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
-            entry(SETUP, List.of(HOST, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
+            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
             // Packages of the module launcher/agent.
-            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, HOST, REST, REST_CLIENT, METRICS, HEALTH)),
+            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, REST, REST_CLIENT, METRICS, HEALTH)),
             entry(API, List.of(RUN, SCHEMA)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
             entry(LOG, List.of(CONFIG, REST)),
-            entry(DEMO, List.of(HOST)),
-            entry(
-                    MAIN,
-                    List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, HOST, REST_CLIENT, RUN, CTL, DEMO, LOG, NOTIFY, SETUP)));
+            entry(DEMO, List.of()),
+            entry(MAIN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, REST_CLIENT, RUN, CTL, DEMO, LOG, NOTIFY, SETUP)));
 
     @Test
     void freeSpaceIsMeasuredWithoutTheMountTable() {
@@ -107,6 +104,8 @@ class ArchitectureTest {
     @Test
     void everyClassIsInAKnownPackage() {
         classes()
+                .that()
+                .resideOutsideOfPackage(HOST)
                 .should()
                 .resideInAnyPackage(MAY_USE.keySet().toArray(String[]::new))
                 .check(ALL);

@@ -10,9 +10,9 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.replication.SkippedTimelines;
 
 /**

@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.MemberView;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

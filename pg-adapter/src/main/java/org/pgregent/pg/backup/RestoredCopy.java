@@ -8,12 +8,12 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
-import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 

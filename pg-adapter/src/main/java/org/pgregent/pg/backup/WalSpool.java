@@ -10,12 +10,12 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.PgConfig;
-import org.pgregent.pg.process.AtomicFiles;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.DiskSpace;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

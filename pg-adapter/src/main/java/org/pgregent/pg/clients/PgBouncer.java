@@ -17,7 +17,7 @@ import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.model.Upstream;
-import org.pgregent.dcs.spi.net.OwnThreads;
+import org.pgregent.host.net.OwnThreads;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.Deadline;

@@ -14,7 +14,7 @@ import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.dcs.spi.net.OwnThreads;
+import org.pgregent.host.net.OwnThreads;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;

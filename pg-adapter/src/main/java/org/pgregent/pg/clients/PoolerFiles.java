@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 
 /** Writes the configuration of the included PgBouncer. Each method returns whether it has changed a file. */
 record PoolerFiles(Path directory) {

@@ -11,7 +11,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 
 /** Backs up the configuration files, either in memory or in the data directory, where base backups include them. */

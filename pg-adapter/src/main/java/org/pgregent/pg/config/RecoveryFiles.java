@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 
 public final class RecoveryFiles {
 

@@ -7,8 +7,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.ProcFs;
 import org.pgregent.pg.process.DataDirectory;
-import org.pgregent.pg.process.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -11,7 +11,7 @@ import java.util.TreeMap;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 
 /**
  * The lines in /etc/postgresql by which Debian takes a data directory for one of its own. An upgraded data directory keeps its

@@ -36,9 +36,9 @@ import java.util.zip.DeflaterOutputStream;
 import java.util.zip.InflaterInputStream;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.DiskSpace;
 
 /**
  * The files of a stopped data directory, which other members fetch in compressed pieces. The receiver trusts no name in it, and

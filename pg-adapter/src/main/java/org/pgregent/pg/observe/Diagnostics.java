@@ -10,7 +10,7 @@ import java.util.TreeMap;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.dcs.spi.tls.CertificateDates;
+import org.pgregent.host.tls.CertificateDates;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.observe.CommitProbe.State;
 import org.pgregent.pg.process.Deadline;

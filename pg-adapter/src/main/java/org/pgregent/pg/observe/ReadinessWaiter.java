@@ -4,12 +4,12 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.ProcFs;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
-import org.pgregent.pg.process.ProcFs;
 
 /** Waits until a started server accepts connections, even if it rejects the agent's credentials. */
 public final class ReadinessWaiter {

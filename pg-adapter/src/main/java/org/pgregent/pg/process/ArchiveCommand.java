@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.ChildEnvironment;
 
 /** Runs archive_command or restore_command with the placeholders, directory and environment that PostgreSQL uses. */
 public final class ArchiveCommand {

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import org.pgregent.host.ProcFs;
 
 /** A child of the postmaster that runs the commands of the WAL archive, and waits for them without a time limit. */
 public record AuxiliaryProcess(ProcessHandle handle) {

@@ -2,6 +2,7 @@ package org.pgregent.pg.process;
 
 import java.time.Instant;
 import org.pgregent.core.port.Clock;
+import org.pgregent.host.ProcFs;
 
 /**
  * A clock that reads the time since boot from {@code /proc/uptime} (CLOCK_BOOTTIME), rounded down to 10 ms. It never

@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.core.model.PostgresView.DataDir;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.process.DataDirectoryMarkers.Phase;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -17,6 +17,7 @@ import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.host.AtomicFiles;
 
 /** The marker files in the state directory that record whether the data directory is being populated or rewound. */
 public final class DataDirectoryMarkers {

@@ -5,6 +5,7 @@ import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import org.pgregent.host.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

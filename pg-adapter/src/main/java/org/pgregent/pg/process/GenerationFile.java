@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import org.pgregent.core.model.Generation;
+import org.pgregent.host.AtomicFiles;
 
 /** The file in which a data directory records its {@link Generation}. Base backups and pg_rewind copy it. */
 public final class GenerationFile {

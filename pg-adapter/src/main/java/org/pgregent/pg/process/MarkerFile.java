@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

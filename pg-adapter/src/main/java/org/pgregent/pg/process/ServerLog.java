@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

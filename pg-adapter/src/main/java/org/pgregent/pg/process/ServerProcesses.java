@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

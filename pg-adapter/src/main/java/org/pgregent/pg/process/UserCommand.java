@@ -10,6 +10,7 @@ import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.ChildEnvironment;
 
 /**
  * A user-configured command that runs in its own session. It inherits the agent's standard output and error instead of

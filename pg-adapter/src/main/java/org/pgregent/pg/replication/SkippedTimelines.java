@@ -12,7 +12,7 @@ import java.util.Optional;
 import java.util.SortedSet;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

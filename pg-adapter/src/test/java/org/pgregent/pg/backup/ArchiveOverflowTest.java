@@ -10,8 +10,8 @@ import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.WhenDiskFull;
-import org.pgregent.pg.process.DiskSpace;
 
 /** The disk has 1000 MB, and the segments 1 to 20, of 16 MB each, wait for the archiver. */
 class ArchiveOverflowTest {

@@ -8,8 +8,8 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.SystemId;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.PgFixture;
-import org.pgregent.pg.process.DiskSpace;
 
 class WalSpoolTest {
 

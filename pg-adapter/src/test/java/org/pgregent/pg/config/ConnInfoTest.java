@@ -12,10 +12,10 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig.Authentication;
 import org.pgregent.pg.config.PgConfig.Credentials;
-import org.pgregent.pg.process.AtomicFiles;
 
 class ConnInfoTest {
 

@@ -8,6 +8,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.host.ProcFs;
 import org.pgregent.pg.PgFixture;
 
 /** This is an integration test because those do not run as root, from whom Linux usually hides nothing. */

@@ -19,8 +19,8 @@ import org.pgregent.config.Renewal;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.dcs.spi.Dcs;
-import org.pgregent.dcs.spi.tls.CertificateDates;
-import org.pgregent.dcs.spi.tls.PemFile;
+import org.pgregent.host.tls.CertificateDates;
+import org.pgregent.host.tls.PemFile;
 import org.pgregent.rest.health.Finding.Check;
 
 /** Finds certificates that expire soon, or whose renewal has failed. */

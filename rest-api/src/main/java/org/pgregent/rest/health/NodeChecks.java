@@ -25,13 +25,13 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DataDirectory;
-import org.pgregent.pg.process.DiskSpace;
 import org.pgregent.rest.health.Finding.Check;
 import org.pgregent.rest.health.NodeReport.Fact;
 

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.port.Recoveries;
-import org.pgregent.dcs.spi.tls.TlsFiles;
+import org.pgregent.host.tls.TlsFiles;
 
 class HttpRecoveriesTest {
     @TempDir

@@ -13,8 +13,8 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.dcs.spi.tls.PemFile;
 import org.pgregent.dcs.testkit.TestCertificates;
+import org.pgregent.host.tls.PemFile;
 import org.pgregent.pg.observe.Diagnostics;
 
 class NodeChecksTest {

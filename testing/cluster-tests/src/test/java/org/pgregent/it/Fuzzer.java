@@ -26,9 +26,9 @@ import org.apache.zookeeper.proto.SetDataRequest;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.zookeeper.embedded.RawClient;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**

@@ -28,10 +28,10 @@ import org.junit.jupiter.api.Timeout;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.TestCertificates;
 import org.pgregent.host.Jvm;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests that the agent's heap of 96 MB is enough. An agent that runs out of it exits. */

@@ -13,8 +13,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.HostApplication;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.rest.client.HttpPeers;
 

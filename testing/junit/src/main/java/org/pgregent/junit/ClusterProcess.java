@@ -24,12 +24,12 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsProvider;
 import org.pgregent.dcs.spi.DcsSnapshot;
-import org.pgregent.dcs.spi.net.OwnThreads;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.dcs.testkit.TcpProxy;
 import org.pgregent.host.LocalProcesses;
 import org.pgregent.host.Scratch;
+import org.pgregent.host.net.OwnThreads;
 
 /**
  * The JVM that runs the agents of a {@link RegentCluster} and their DCS. It reads one request per line. When its input

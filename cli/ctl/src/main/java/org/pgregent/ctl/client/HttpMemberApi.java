@@ -26,11 +26,11 @@ import javax.net.ssl.HttpsURLConnection;
 import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.dcs.spi.net.HttpClients;
-import org.pgregent.dcs.spi.tls.CertificateDates;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
-import org.pgregent.dcs.spi.tls.TlsFiles;
-import org.pgregent.rest.client.BoundedBodySubscriber;
+import org.pgregent.host.net.BoundedBodySubscriber;
+import org.pgregent.host.net.HttpClients;
+import org.pgregent.host.tls.CertificateDates;
+import org.pgregent.host.tls.ReloadingTls;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.client.RestRequests;
 
 /** Calls the members over HTTP, with the credentials and the certificate from the {@code ctl} configuration section. */

@@ -39,7 +39,7 @@ import org.apache.zookeeper.proto.SetDataRequest;
 import org.apache.zookeeper.server.ServerCnxnFactory;
 import org.apache.zookeeper.server.ZooKeeperServer;
 import org.apache.zookeeper.server.command.FourLetterCommands;
-import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.host.net.Handshakes;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -33,7 +33,7 @@ import org.apache.zookeeper.server.quorum.auth.NullQuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.QuorumAuthLearner;
 import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthLearner;
 import org.apache.zookeeper.server.quorum.flexible.QuorumVerifier;
-import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.host.net.Handshakes;
 
 /**
  * A ZooKeeper server that does not vote while it has no data (epoch 0), unless no server has any. Example: the last

@@ -19,7 +19,7 @@ import java.util.function.Supplier;
 import javax.security.sasl.SaslException;
 import org.apache.zookeeper.server.quorum.auth.QuorumAuthServer;
 import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
-import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.host.net.Handshakes;
 
 /**
  * Authenticates the connections to the election port and to the leader's port before ZooKeeper reads them. ZooKeeper

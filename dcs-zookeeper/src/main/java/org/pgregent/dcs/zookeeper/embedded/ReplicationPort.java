@@ -14,7 +14,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.dcs.spi.net.Handshakes;
+import org.pgregent.host.net.Handshakes;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

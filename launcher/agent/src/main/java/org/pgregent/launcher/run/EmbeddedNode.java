@@ -12,7 +12,7 @@ import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.schema.Document;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.dcs.spi.DcsProvider;
-import org.pgregent.dcs.spi.tls.ReloadingTls;
+import org.pgregent.host.tls.ReloadingTls;
 import org.pgregent.jdbc.Cluster;
 
 /**

@@ -13,7 +13,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Version;
-import org.pgregent.pg.process.AtomicFiles;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

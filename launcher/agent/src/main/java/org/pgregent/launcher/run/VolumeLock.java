@@ -11,8 +11,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.host.DiskSpace;
 import org.pgregent.host.LocalProcesses;
-import org.pgregent.pg.process.DiskSpace;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

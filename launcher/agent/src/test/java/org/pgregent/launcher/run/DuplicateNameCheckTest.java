@@ -25,10 +25,10 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
-import org.pgregent.dcs.spi.tls.TlsFiles;
 import org.pgregent.dcs.testkit.FaultyDcs;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.client.HttpPeers;
 
 class DuplicateNameCheckTest {

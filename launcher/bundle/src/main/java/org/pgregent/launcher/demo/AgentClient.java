@@ -17,7 +17,7 @@ import java.util.Optional;
 import java.util.Properties;
 import javax.net.ssl.SSLContext;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.dcs.spi.net.HttpClients;
+import org.pgregent.host.net.HttpClients;
 
 /** A REST and JDBC client for a {@link LocalCluster}. REST calls return empty if the agent does not answer. */
 public final class AgentClient {

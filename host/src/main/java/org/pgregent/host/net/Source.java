@@ -1,0 +1,19 @@
+package org.pgregent.host.net;
+
+import java.net.InetAddress;
+import java.nio.ByteBuffer;
+
+/**
+ * The origin of connections: an IPv4 address, or an IPv6 /64 network, because one host may use all of its addresses. For
+ * the same reason, all loopback addresses but 127.0.0.1 are one source.
+ */
+record Source(int length, long prefix) {
+
+    static Source of(InetAddress address) {
+        if (address.isLoopbackAddress() && !address.getHostAddress().equals("127.0.0.1")) {
+            return new Source(0, 0);
+        }
+        ByteBuffer bytes = ByteBuffer.wrap(address.getAddress());
+        return new Source(bytes.capacity(), bytes.capacity() == Integer.BYTES ? bytes.getInt() : bytes.getLong());
+    }
+}
