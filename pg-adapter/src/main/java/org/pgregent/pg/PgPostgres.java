@@ -6,6 +6,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.Lsn;
@@ -24,16 +26,13 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.host.AtomicFiles;
-import org.pgregent.pg.backup.BackupClone;
-import org.pgregent.pg.backup.Backups;
-import org.pgregent.pg.clients.IncludedPooler;
-import org.pgregent.pg.clients.PgClients;
 import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigCheck;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.PgPass;
+import org.pgregent.pg.copy.BackupRestorer;
 import org.pgregent.pg.copy.BaseBackup;
 import org.pgregent.pg.copy.BootstrapServer;
 import org.pgregent.pg.copy.ClusterBootstrap;
@@ -43,10 +42,7 @@ import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
-import org.pgregent.pg.generation.GenerationSteps;
-import org.pgregent.pg.generation.PgGenerations;
 import org.pgregent.pg.generation.ReplacedServer;
-import org.pgregent.pg.generation.Upgrade;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;
@@ -111,13 +107,16 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     private final StallWatcher stalls;
     private final MarkerFile catchUpPending;
     private final ReplacedServer replaced;
+    private final ServerParts parts;
+    private final AtomicReference<Optional<Generation>> cloned = new AtomicReference<>(Optional.empty());
 
     private volatile PgConfig.Directories directories;
 
-    /** The generation that the next clone will have. */
-    private volatile Optional<Generation> cloned = Optional.empty();
-
     public PgPostgres(PgConfig config) throws PostgresException {
+        this(config, parts -> BackupRestorer.NONE);
+    }
+
+    public PgPostgres(PgConfig config, Function<ServerParts, BackupRestorer> restorer) throws PostgresException {
         this.config = config;
         try {
             AtomicFiles.createPrivateDirectory(config.directories().stateDir());
@@ -133,7 +132,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                         directories.binDir(),
                         directories.binDirTemplate(),
                         config.dataDir(),
-                        cloned.map(Generation::version)),
+                        cloned.get().map(Generation::version)),
                 config.directories().binNames());
         this.passwords = new PgPass(config.directories(), config.authentication());
         this.connections = new Connections(config, passwords);
@@ -166,12 +165,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 programs, config.dataDir(), config.directories().stateDir(), files, controlData);
         this.wal = new WalRecords(programs, config.dataDir());
         this.timelineCheck = new TimelineCheck(connections, controlData, wal);
-        this.replicas = new ReplicaCreation(
-                config,
-                dataDirectory,
-                new BaseBackup(config, programs, dataDirectory, passwords, connections),
-                passwords,
-                new BackupClone(files, programs, connections, timelineCheck, () -> cloned));
+
         this.identityFile = new ClusterIdentityFile(config.directories().stateDir(), Path.of("/etc/machine-id"));
         this.skipped = new SkippedTimelines(config.dataDir());
         this.observer = new Observer(
@@ -213,32 +207,22 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.catchUpPending = new MarkerFile(config.directories().stateDir().resolve("fresh-copy"));
         this.replaced =
                 new ReplacedServer(process, dataDirectory, controlData, files, catchUpPending, this::observeNow);
-    }
-
-    public PgClients clients(Runnable waker) {
-        return new PgClients(sql, connections, waker);
-    }
-
-    public IncludedPooler includedPooler(PgClients clients) {
-        return new IncludedPooler(files::config, programs, sql, connections, clients);
+        this.parts = new ServerParts(
+                files, programs, sql, connections, timelineCheck, dataDirectory.orphanProcesses(), replaced, cloned);
+        this.replicas = new ReplicaCreation(
+                config,
+                dataDirectory,
+                new BaseBackup(config, programs, dataDirectory, passwords, connections),
+                passwords,
+                restorer.apply(parts));
     }
 
     public Diagnostics diagnostics() {
         return new Diagnostics(sql, files, process.log(), timelineCheck);
     }
 
-    public Backups backups(Backups.Members members) {
-        return new Backups(files, programs, sql, connections, members);
-    }
-
-    public PgGenerations generations(Backups backups, Backups.Members members, Runnable waker) throws IOException {
-
-        Upgrade upgrade = new Upgrade(files, programs, sql, connections, dataDirectory.orphanProcesses());
-        return new PgGenerations(
-                config,
-                new GenerationSteps(upgrade, replaced, backups.restores(), members),
-                next -> cloned = next,
-                waker);
+    public ServerParts parts() {
+        return parts;
     }
 
     public ParameterCheck parameterCheck() {
@@ -460,7 +444,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         catchUpPending.set(settings.synchronous().isPresent());
         replicas.run(settings, source, deadline);
         controlData.clearCache();
-        Optional<Generation> wanted = cloned;
+        Optional<Generation> wanted = cloned.get();
         if (wanted.isPresent()
                 && (PgVersions.ofDataDirectory(config.dataDir()) != wanted.get().version()
                         || !wanted.get().contains(controlData.read(deadline)))) {

@@ -102,8 +102,8 @@ class DataRemovalIT {
                 PgVersions.ofDataDirectory(primary.dataDir()),
                 new WalEnd(new Timeline(1), Lsn.ZERO));
 
-        try (Backups backups = standby.postgres.backups(NOBODY);
-                PgGenerations generations = standby.postgres.generations(backups, NOBODY, () -> {})) {
+        try (Backups backups = new Backups(standby.postgres.parts(), NOBODY);
+                PgGenerations generations = new PgGenerations(standby.postgres.parts(), backups, NOBODY, () -> {})) {
             generations.beforeClone(Optional.of(present));
             cloneTheStandby(new PostgresSettings(LOGICAL.parameters(), fromBackup, List.of()));
         }
@@ -122,8 +122,8 @@ class DataRemovalIT {
                 Files.createDirectory(state.resolve("rehearsal")).resolve("old"));
         Files.createDirectories(state.resolve("way-back/data"));
 
-        try (Backups backups = primary.postgres.backups(NOBODY);
-                PgGenerations generations = primary.postgres.generations(backups, NOBODY, () -> {})) {
+        try (Backups backups = new Backups(primary.postgres.parts(), NOBODY);
+                PgGenerations generations = new PgGenerations(primary.postgres.parts(), backups, NOBODY, () -> {})) {
             generations.update(new Observation(primary.config.name(), ClusterView.UNKNOWN, primary.view(), LOGICAL));
             await("the removal", () -> Files.notExists(state.resolve("way-back")));
             Map<?, ?> check =

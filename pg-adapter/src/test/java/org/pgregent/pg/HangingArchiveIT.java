@@ -138,7 +138,7 @@ class HangingArchiveIT {
         // A command that was killed has left the beginning of the file.
         Files.write(archive.resolve(segment), Arrays.copyOf(content, 8192));
         Files.delete(hangs);
-        try (Backups backups = a.postgres.backups((member, request, timeout) -> Map.of())) {
+        try (Backups backups = new Backups(a.postgres.parts(), (member, request, timeout) -> Map.of())) {
             backups.update(new Observation(
                     a.config.name(), ClusterView.UNKNOWN, a.view(), restoring("cp " + archive + "/%f %p")));
             await(

@@ -10,10 +10,12 @@ import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.copy.BackupRestorer;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Deadline;
@@ -26,7 +28,8 @@ public record BackupClone(
         Programs programs,
         Connections connections,
         TimelineCheck servers,
-        Supplier<Optional<Generation>> generation) {
+        Supplier<Optional<Generation>> generation)
+        implements BackupRestorer {
 
     private static final Duration CONFIGURATION_TIMEOUT = Duration.ofSeconds(15);
     private static final int ROUNDS = 5;
@@ -35,7 +38,12 @@ public record BackupClone(
     /** The source has at least this much of its latest WAL, with the default of wal_keep_size. */
     private static final long STREAMED_BYTES = 64 << 20;
 
+    public BackupClone(ServerParts server) {
+        this(server.files(), server.programs(), server.connections(), server.timelines(), server.cloned()::get);
+    }
+
     /** Fails if the backup is not in the source's history, or if the archive has a gap after it. Blocks. */
+    @Override
     public void run(BackupSettings settings, Map<String, String> parameters, Upstream source, Deadline deadline)
             throws PostgresException, InterruptedException {
         PgConfig config = files.config();

@@ -17,11 +17,11 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Deadline;
-import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
@@ -70,15 +70,15 @@ public final class Backups implements AutoCloseable {
     private Deadline nextListing = Deadline.in(Duration.ZERO);
     private Deadline nextBackup = Deadline.in(Duration.ZERO);
 
-    public Backups(PgConfigFiles files, Programs programs, LocalSql sql, Connections connections, Members members) {
-        this.files = files;
-        this.sql = sql;
-        this.connections = connections;
+    public Backups(ServerParts server, Members members) {
+        this.files = server.files();
+        this.sql = server.sql();
+        this.connections = server.connections();
         this.members = members;
         this.records = new BackupRecords(files.config().directories().stateDir().resolve(BackupRecords.FILE));
         this.archive = new ArchiveKeeper(files::config, sql, connections, records);
         this.restores = new RestoreJobs(
-                files, programs, records, members, this::cluster, () -> seen.flatMap(Observation::backup));
+                files, server.programs(), records, members, this::cluster, () -> seen.flatMap(Observation::backup));
     }
 
     private interface Step {

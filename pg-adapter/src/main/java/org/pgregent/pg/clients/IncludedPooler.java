@@ -23,6 +23,7 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.DataDirectory;
@@ -91,7 +92,11 @@ public final class IncludedPooler implements AutoCloseable {
     /** An earlier agent may have written a file and died before the reload. */
     private boolean needsReload = true;
 
-    public IncludedPooler(
+    public IncludedPooler(ServerParts server, PgClients clients) {
+        this(server.files()::config, server.programs(), server.sql(), server.connections(), clients);
+    }
+
+    private IncludedPooler(
             Supplier<PgConfig> config, Programs programs, LocalSql sql, Connections connections, PgClients clients) {
         this.config = config;
         this.programs = programs;

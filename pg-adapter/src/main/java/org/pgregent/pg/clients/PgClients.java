@@ -15,6 +15,7 @@ import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.net.OwnThreads;
+import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PoolerConfig;
 import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
@@ -42,7 +43,11 @@ public final class PgClients implements Clients, AutoCloseable {
     private Optional<PoolerPlan> plan = Optional.empty();
     private boolean closed;
 
-    public PgClients(LocalSql sql, Connections connections, Runnable waker) {
+    public PgClients(ServerParts server, Runnable waker) {
+        this(server.sql(), server.connections(), waker);
+    }
+
+    private PgClients(LocalSql sql, Connections connections, Runnable waker) {
         this.sql = sql;
         this.connections = connections;
         this.waker = waker;

@@ -10,7 +10,6 @@ import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.core.model.ReplicaMethod;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.backup.BackupClone;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
@@ -32,14 +31,14 @@ public final class ReplicaCreation {
     private final DataDirectory dataDirectory;
     private final BaseBackup baseBackup;
     private final PgPass passwords;
-    private final BackupClone backups;
+    private final BackupRestorer backups;
 
     public ReplicaCreation(
             PgConfig config,
             DataDirectory dataDirectory,
             BaseBackup baseBackup,
             PgPass passwords,
-            BackupClone backups) {
+            BackupRestorer backups) {
         this.backups = backups;
         this.config = config;
         this.dataDirectory = dataDirectory;

@@ -26,6 +26,8 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.pg.ServerParts;
+import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.backup.Job;
 import org.pgregent.pg.backup.Observation;
 import org.pgregent.pg.config.PgConfig;
@@ -69,13 +71,12 @@ public final class PgGenerations implements Generations, AutoCloseable {
     private volatile Optional<Work> work = Optional.empty();
     private volatile Optional<Generation> own = Optional.empty();
 
-    public PgGenerations(
-            PgConfig config, GenerationSteps steps, Consumer<Optional<Generation>> beforeClone, Runnable waker)
+    public PgGenerations(ServerParts server, Backups backups, Backups.Members members, Runnable waker)
             throws IOException {
-        this.config = config;
+        this.config = server.files().config();
         this.file = config.directories().stateDir().resolve(GenerationFile.WORK);
-        this.steps = steps;
-        this.beforeClone = beforeClone;
+        this.steps = new GenerationSteps(new Upgrade(server), server.replaced(), backups.restores(), members);
+        this.beforeClone = server.cloned()::set;
         this.waker = waker;
         if (Files.exists(file)) {
             work = GenerationView.of(JSON.readValue(file.toFile(), Map.class))

@@ -15,6 +15,7 @@ import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.backup.RecoveryServer;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
@@ -50,13 +51,12 @@ public final class Upgrade {
     private final OrphanProcesses orphans;
     private Optional<PgUpgrade> prepared = Optional.empty();
 
-    public Upgrade(
-            PgConfigFiles files, Programs programs, LocalSql sql, Connections connections, OrphanProcesses orphans) {
-        this.files = files;
-        this.programs = programs;
-        this.sql = sql;
-        this.connections = connections;
-        this.orphans = orphans;
+    Upgrade(ServerParts server) {
+        this.files = server.files();
+        this.programs = server.programs();
+        this.sql = server.sql();
+        this.connections = server.connections();
+        this.orphans = server.orphans();
     }
 
     Programs programsOf(int version) throws PostgresException, InterruptedException {

@@ -50,7 +50,7 @@ final class BackedUpServer implements AutoCloseable {
     BackedUpServer(Path directory) throws Exception {
         repository = directory.resolve("repository");
         node = new PgFixture(config(directory));
-        backups = node.postgres.backups((member, request, timeout) -> askLeader(request));
+        backups = new Backups(node.postgres.parts(), (member, request, timeout) -> askLeader(request));
     }
 
     /** Debian's pgBackRest knows Debian's PostgreSQL, but not always the version that the other tests use. */

@@ -77,8 +77,8 @@ class PoolerLoginsIT {
     }
 
     private void startAgent() {
-        clients = server.postgres.clients(() -> {});
-        pooler = server.postgres.includedPooler(clients);
+        clients = new PgClients(server.postgres.parts(), () -> {});
+        pooler = new IncludedPooler(server.postgres.parts(), clients);
         pooler.use(Optional.of(TestedPostgres.tool("pgbouncer")));
         runCycle(PgBouncerVersion.OLDEST_SUPPORTED);
     }

@@ -30,6 +30,7 @@ import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
+import org.pgregent.pg.backup.BackupClone;
 import org.pgregent.pg.backup.Backups;
 import org.pgregent.pg.clients.IncludedPooler;
 import org.pgregent.pg.clients.PgClients;
@@ -113,13 +114,13 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     PgPostgres postgres() throws PostgresException {
-        return new PgPostgres(config.postgres());
+        return new PgPostgres(config.postgres(), BackupClone::new);
     }
 
     @Provides
     @Singleton
     PgClients clients(PgPostgres server, Waker waker) {
-        PgClients clients = server.clients(waker);
+        PgClients clients = new PgClients(server.parts(), waker);
         clients.configure(config.regent().drain());
         return clients;
     }
@@ -127,7 +128,7 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     IncludedPooler includedPooler(PgPostgres server, PgClients clients) {
-        IncludedPooler pooler = server.includedPooler(clients);
+        IncludedPooler pooler = new IncludedPooler(server.parts(), clients);
         pooler.use(config.regent().pgbouncer());
         return pooler;
     }
@@ -135,14 +136,15 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     Backups backups(PgPostgres server, HttpPeers peers, HttpFailsafe failsafe) {
-        return server.backups(new HttpBackups("/regent/backup", peers, failsafe::credentials));
+        return new Backups(server.parts(), new HttpBackups("/regent/backup", peers, failsafe::credentials));
     }
 
     @Provides
     @Singleton
     PgGenerations generations(PgPostgres server, Backups backups, HttpPeers peers, HttpFailsafe failsafe, Waker waker)
             throws IOException {
-        return server.generations(backups, new HttpBackups(GenerationApi.PATH, peers, failsafe::credentials), waker);
+        return new PgGenerations(
+                server.parts(), backups, new HttpBackups(GenerationApi.PATH, peers, failsafe::credentials), waker);
     }
 
     @Provides
