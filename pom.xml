@@ -30,6 +30,7 @@
     <module>client/jdbc</module>
     <module>client/spring-boot-starter</module>
     <module>config</module>
+    <module>operations/runtime</module>
     <module>rest-api</module>
     <module>cli/ctl</module>
     <module>cli/setup</module>
@@ -188,6 +189,18 @@
       <dependency>
         <groupId>org.pgregent</groupId>
         <artifactId>pgregent-config</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-pg-adapter</artifactId>
+        <version>${project.version}</version>
+        <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-operations</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
       </dependency>

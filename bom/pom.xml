@@ -92,6 +92,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-operations</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>pgregent-rest-api</artifactId>
         <version>${project.version}</version>
       </dependency>

@@ -44,6 +44,10 @@
     </dependency>
     <dependency>
       <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-operations</artifactId>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
       <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>
@@ -87,6 +91,12 @@
     <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-config</artifactId>
+      <type>test-jar</type>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>org.pgregent</groupId>
+      <artifactId>pgregent-operations</artifactId>
       <type>test-jar</type>
       <scope>test</scope>
     </dependency>

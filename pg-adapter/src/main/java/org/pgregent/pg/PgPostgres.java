@@ -42,7 +42,6 @@ import org.pgregent.pg.copy.PgRewind;
 import org.pgregent.pg.copy.ReplicaCreation;
 import org.pgregent.pg.copy.SlotCopier;
 import org.pgregent.pg.copy.Users;
-import org.pgregent.pg.generation.ReplacedServer;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.observe.Observer;
 import org.pgregent.pg.observe.PgProbe;

@@ -4,7 +4,6 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.model.Generation;
 import org.pgregent.pg.config.PgConfigFiles;
-import org.pgregent.pg.generation.ReplacedServer;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.process.OrphanProcesses;
 import org.pgregent.pg.process.Programs;

@@ -14,6 +14,7 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
+import org.pgregent.config.PageToken;
 import org.pgregent.config.RestConfig.AccessRules;
 import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.core.model.ClusterView;

@@ -5,6 +5,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;

@@ -10,9 +10,9 @@ import java.util.TreeMap;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.MemoryLimit;
-import org.pgregent.pg.clients.IncludedPooler;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.pg.config.ParameterCheck;
+import org.pgregent.pg.config.PoolerSettings;
 
 /** Builds the response to {@code POST /regent/check-config}: why parts of a dynamic configuration would not work on this node. */
 public final class ConfigCheckJson {

@@ -10,7 +10,7 @@ import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.clients.PgClients;
+import org.pgregent.operations.pooler.PgClients;
 
 /** Builds the response to {@code GET /regent/drain}: what would be in the way of a drain on this node now. */
 public final class DrainJson {

@@ -13,10 +13,10 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
-import org.pgregent.rest.health.Finding;
+import org.pgregent.operations.health.FailsafeStatus;
+import org.pgregent.operations.health.Finding;
 import org.pgregent.rest.metrics.LeaderChangeTimings.Kind;
 import org.pgregent.rest.metrics.LeaderChangeTimings.LeaderChange;
-import org.pgregent.rest.status.FailsafeStatus;
 import org.pgregent.rest.status.NodeStatus;
 
 /** Builds the response to {@code GET /regent/explain}: the last decision, its inputs and earlier decisions. */

@@ -26,7 +26,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
-import org.pgregent.pg.generation.PgGenerations;
+import org.pgregent.operations.generation.PgGenerations;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -10,7 +10,7 @@ import java.util.Deque;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import org.pgregent.pg.clients.IncludedPooler;
+import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.ServerLog;

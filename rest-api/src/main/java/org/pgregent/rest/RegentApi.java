@@ -17,7 +17,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.rest.health.Finding;
+import org.pgregent.operations.health.Finding;
 import org.pgregent.rest.metrics.DecisionCounts;
 import org.pgregent.rest.metrics.LeaderChangeTimings;
 import org.pgregent.rest.metrics.Meters;

@@ -16,6 +16,7 @@ import org.pgregent.config.RestConfig.ClientCertificates;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
@@ -24,7 +25,7 @@ import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
-import org.pgregent.rest.health.Finding;
+import org.pgregent.operations.health.Finding;
 import org.pgregent.rest.metrics.Meters;
 import org.pgregent.rest.status.NodeStatus;
 

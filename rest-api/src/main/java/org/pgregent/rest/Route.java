@@ -2,7 +2,7 @@ package org.pgregent.rest;
 
 import java.util.Optional;
 import java.util.stream.Stream;
-import org.pgregent.rest.health.Health;
+import org.pgregent.operations.health.Health;
 
 /**
  * All endpoints of the REST API. To add one, add a constant here; the compiler then asks for its case in {@link

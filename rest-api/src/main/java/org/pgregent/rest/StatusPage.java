@@ -14,6 +14,7 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.MemberView;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.Json;
 
 class ClusterJsonTest {

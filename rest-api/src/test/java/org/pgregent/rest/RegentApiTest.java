@@ -34,6 +34,7 @@ import org.pgregent.config.RestConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.operations.health.Cycles;
 
 /** Tests the endpoints under {@code /regent} and the {@code pgregent_*} metrics. */
 @Timeout(120)

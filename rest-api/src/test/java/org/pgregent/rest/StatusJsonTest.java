@@ -20,7 +20,7 @@ import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.RestartRequest;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Timeline;
-import org.pgregent.rest.status.FailsafeStatus;
+import org.pgregent.operations.health.FailsafeStatus;
 import org.pgregent.rest.status.NodeStatus;
 import org.pgregent.rest.status.SyncStatus;
 

@@ -18,7 +18,7 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.SyncState;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
-import org.pgregent.rest.status.FailsafeStatus;
+import org.pgregent.operations.health.FailsafeStatus;
 import org.pgregent.rest.status.NodeStatus;
 import org.pgregent.rest.status.SyncStatus;
 

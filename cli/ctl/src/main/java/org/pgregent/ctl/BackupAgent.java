@@ -12,7 +12,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
-import org.pgregent.pg.backup.BackupJson;
+import org.pgregent.operations.backup.BackupJson;
 
 /** Sends the requests of {@code backup}, {@code restore} and {@code upgrade} to one member. */
 record BackupAgent(CtlCommand command, Member member) {

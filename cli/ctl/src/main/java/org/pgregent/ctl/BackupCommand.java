@@ -18,7 +18,7 @@ import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RepositoryOptions;
 import org.pgregent.ctl.rollout.RestartedServers;
 import org.pgregent.ctl.rollout.Rollout;
-import org.pgregent.pg.backup.BackupList;
+import org.pgregent.operations.backup.BackupList;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.WhenDiskFull;
 import picocli.CommandLine.Command;

@@ -4,9 +4,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.WalEnd;
-import org.pgregent.pg.backup.BackupList;
-import org.pgregent.pg.backup.BackupList.Ending;
-import org.pgregent.pg.backup.BackupList.Range;
+import org.pgregent.operations.backup.BackupList;
+import org.pgregent.operations.backup.BackupList.Ending;
+import org.pgregent.operations.backup.BackupList.Range;
 
 /** Puts the content of a repository into words. */
 final class BackupListing {

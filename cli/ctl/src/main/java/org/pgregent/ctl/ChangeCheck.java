@@ -16,8 +16,8 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
-import org.pgregent.pg.clients.PgBouncerVersion;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PgBouncerVersion;
+import org.pgregent.pg.config.PoolerSettings;
 
 /** Has every member check a change of the dynamic configuration before it is written. */
 final class ChangeCheck {

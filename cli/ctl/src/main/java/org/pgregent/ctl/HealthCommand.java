@@ -17,7 +17,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.host.tls.CertificateDates;
-import org.pgregent.rest.health.Finding;
+import org.pgregent.operations.health.Finding;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;

@@ -9,7 +9,7 @@ import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Poolers;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;

@@ -14,6 +14,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
@@ -24,7 +25,6 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
-import org.pgregent.rest.ClusterJson;
 
 /**
  * Test fixture for {@code regentctl}: an in-memory DCS with a captured cluster, canned member responses and scripted

@@ -13,7 +13,7 @@ import org.pgregent.ctl.client.HttpMemberApi;
 import org.pgregent.ctl.client.Poolers;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PoolerSettings;
 
 /** The text with which {@code init}, {@code invite} and {@code join} end: what runs, and how to connect to it. */
 final class ClusterSummary {

@@ -8,8 +8,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.pg.clients.PoolerSettings;
 import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PoolerSettings;
 
 /**
  * Divides a lost cluster's dynamic configuration into what a rebuilt cluster keeps and what it does not. It keeps nothing

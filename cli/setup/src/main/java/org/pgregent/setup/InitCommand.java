@@ -20,7 +20,7 @@ import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.ServerList;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;

@@ -34,7 +34,7 @@ import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.net.Handshakes;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Option;
 
 /**

@@ -13,7 +13,7 @@ import java.util.TreeMap;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
-import org.pgregent.pg.backup.LocalWal;
+import org.pgregent.operations.backup.LocalWal;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.ServerLog;
 import org.pgregent.pg.process.VersionedBinDir;

@@ -26,7 +26,7 @@ import org.pgregent.config.source.YamlText;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.host.AtomicFiles;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PoolerSettings;
 
 /** Generates the files of a node's configuration directory. */
 final class NodeFiles {

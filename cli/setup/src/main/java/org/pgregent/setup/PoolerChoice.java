@@ -6,9 +6,9 @@ import java.util.Optional;
 import java.util.TreeMap;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Poolers;
-import org.pgregent.pg.clients.IncludedPooler;
-import org.pgregent.pg.clients.PgBouncerVersion;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.operations.pooler.IncludedPooler;
+import org.pgregent.pg.config.PgBouncerVersion;
+import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Option;
 
 /** The options of {@code regent init} that decide whether the cluster runs the included pooler. */

@@ -20,9 +20,9 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.host.AsUser;
-import org.pgregent.pg.backup.ArchiveCatchUp;
-import org.pgregent.pg.backup.BackupRecords;
-import org.pgregent.pg.backup.LocalWal;
+import org.pgregent.operations.backup.ArchiveCatchUp;
+import org.pgregent.operations.backup.BackupRecords;
+import org.pgregent.operations.backup.LocalWal;
 import org.pgregent.pg.config.BackupSettings;
 
 /** Completes the node's WAL from the archive for {@code regent recover}, and says what the data contains. */

@@ -10,7 +10,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Lsn;
-import org.pgregent.pg.backup.BackupCatalog;
+import org.pgregent.operations.backup.BackupCatalog;
 
 class FromBackupTest {
     private static final DynamicConfig LOST = new DynamicConfig(Map.of(

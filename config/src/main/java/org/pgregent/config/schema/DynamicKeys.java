@@ -9,8 +9,8 @@ import java.util.List;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
-import org.pgregent.pg.clients.PgBouncerVersion;
-import org.pgregent.pg.clients.PoolerSettings;
+import org.pgregent.pg.config.PgBouncerVersion;
+import org.pgregent.pg.config.PoolerSettings;
 
 /** The schema of the dynamic configuration, which is stored in the DCS. */
 final class DynamicKeys {

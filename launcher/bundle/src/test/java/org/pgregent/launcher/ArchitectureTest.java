@@ -26,6 +26,7 @@ import org.pgregent.PgRegent;
 import org.pgregent.config.LauncherConfig;
 import org.pgregent.ctl.CtlMain;
 import org.pgregent.host.Jvm;
+import org.pgregent.operations.backup.Backups;
 import org.pgregent.rest.RestApi;
 import org.pgregent.setup.InitCommand;
 
@@ -35,6 +36,7 @@ class ArchitectureTest {
     private static final JavaClasses ALL = modulesOf(
             Jvm.class,
             LauncherConfig.class,
+            Backups.class,
             RestApi.class,
             PgRegent.class,
             CtlMain.class,
@@ -55,10 +57,14 @@ class ArchitectureTest {
     private static final String NOTIFY = MAIN + ".notify";
     private static final String PLUGIN = CONFIG + ".plugin";
     private static final String HOST = API + ".host..";
+    private static final String OPERATIONS = API + ".operations";
     private static final String REST = API + ".rest";
     private static final String REST_CLIENT = REST + ".client";
     private static final String METRICS = REST + ".metrics";
-    private static final String HEALTH = REST + ".health";
+    private static final String HEALTH = OPERATIONS + ".health";
+    private static final String BACKUP = OPERATIONS + ".backup";
+    private static final String GENERATION = OPERATIONS + ".generation";
+    private static final String POOLER = OPERATIONS + ".pooler";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
 
@@ -71,20 +77,39 @@ class ArchitectureTest {
             entry(PLUGIN, List.of(SCHEMA)),
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
             entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN)),
+            // Packages of the module operations/runtime.
+            entry(BACKUP, List.of()),
+            entry(GENERATION, List.of(BACKUP)),
+            entry(POOLER, List.of()),
+            entry(HEALTH, List.of(CONFIG, BACKUP, GENERATION, POOLER)),
             // Packages of the module rest-api.
-            entry(STATUS, List.of()),
-            entry(HEALTH, List.of(STATUS, CONFIG)),
-            entry(METRICS, List.of(STATUS, HEALTH)),
-            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH)),
-            entry(REST_CLIENT, List.of(REST, STATUS)),
+            entry(STATUS, List.of(HEALTH)),
+            entry(METRICS, List.of(STATUS, HEALTH, BACKUP)),
+            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH, GENERATION, POOLER)),
+            entry(REST_CLIENT, List.of(REST, STATUS, BACKUP)),
             // Packages of the modules ctl and setup.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
-            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE)),
+            entry(CONSOLE, List.of(BACKUP, CTL_CLIENT, SCHEMA, SOURCE)),
             entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
-            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
-            entry(SETUP, List.of(CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
+            entry(
+                    CTL,
+                    List.of(BACKUP, CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
+            entry(SETUP, List.of(BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
             // Packages of the module launcher/agent.
-            entry(RUN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, REST, REST_CLIENT, METRICS, HEALTH)),
+            entry(
+                    RUN,
+                    List.of(
+                            BACKUP,
+                            GENERATION,
+                            POOLER,
+                            CONFIG,
+                            SCHEMA,
+                            SOURCE,
+                            PLUGIN,
+                            REST,
+                            REST_CLIENT,
+                            METRICS,
+                            HEALTH)),
             entry(API, List.of(RUN, SCHEMA)),
             // Packages of the module launcher/bundle.
             entry(NOTIFY, List.of()),
@@ -177,7 +202,7 @@ class ArchitectureTest {
                 .should()
                 .dependOnClassesThat()
                 .resideInAnyPackage("picocli..", "ch.qos.logback..")
-                .check(modulesOf(Jvm.class, LauncherConfig.class, RestApi.class, PgRegent.class));
+                .check(modulesOf(Jvm.class, LauncherConfig.class, Backups.class, RestApi.class, PgRegent.class));
     }
 
     @Test

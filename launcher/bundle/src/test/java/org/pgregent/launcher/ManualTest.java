@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.pgregent.rest.health.Finding;
+import org.pgregent.operations.health.Finding;
 
 /** Checks that the manual is complete and that its links work. */
 @Tag("docs")

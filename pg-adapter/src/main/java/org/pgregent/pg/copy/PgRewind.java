@@ -21,7 +21,6 @@ import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.DiskSpace;
-import org.pgregent.pg.backup.WalSpool;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;

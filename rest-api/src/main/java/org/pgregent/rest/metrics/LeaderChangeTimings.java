@@ -13,7 +13,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.core.stop.PlannedStop;
-import org.pgregent.rest.status.LastCommit;
+import org.pgregent.operations.health.LastCommit;
 
 /**
  * Measures the phases of the last failover and switchover from this agent's HA cycles. The timings are exact for the

@@ -17,6 +17,7 @@ import org.pgregent.core.model.RestartPlan;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.model.Tags;
 import org.pgregent.core.model.WriteRight;
+import org.pgregent.operations.health.FailsafeStatus;
 
 /**
  * A snapshot of this node's state, from which one REST request is answered.

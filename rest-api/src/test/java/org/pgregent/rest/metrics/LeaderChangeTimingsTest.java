@@ -13,7 +13,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.stop.Phase;
 import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
-import org.pgregent.rest.Cycles;
+import org.pgregent.operations.health.Cycles;
 import org.pgregent.rest.FakeClusterOperations;
 import org.pgregent.rest.Statuses;
 import org.pgregent.rest.metrics.LeaderChangeTimings.Kind;

@@ -10,6 +10,7 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
@@ -21,7 +22,6 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
-import org.pgregent.rest.ClusterJson;
 
 public final class DcsCluster implements Cluster {
 

@@ -4,7 +4,7 @@ import java.time.Instant;
 import java.util.Optional;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.pg.backup.RestoreRequest;
+import org.pgregent.operations.backup.RestoreRequest;
 import picocli.CommandLine.Option;
 
 /** The options that say what is restored from a repository. */

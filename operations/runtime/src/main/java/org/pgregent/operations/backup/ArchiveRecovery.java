@@ -1,0 +1,96 @@
+package org.pgregent.operations.backup;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.ZoneOffset;
+import java.time.format.DateTimeFormatter;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import org.pgregent.core.port.PostgresException;
+
+/** Replays the archive into a restored backup, and finds out what the result contains. Its methods block. */
+record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
+
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+    private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern(
+                    "yyyy-MM-dd HH:mm:ss.SSSSSSx", Locale.ROOT)
+            .withZone(ZoneOffset.UTC);
+
+    private static final String LAST_TRANSACTION = "LOG:  last completed transaction was at log time ";
+
+    /** These make that line the same on every machine, whatever ALTER SYSTEM had set. */
+    private static final List<String> LOG_FORMAT = List.of(
+            "--lc_messages=C",
+            "--log_line_prefix=",
+            "--log_min_messages=warning",
+            "--log_error_verbosity=default",
+            "--timezone=UTC");
+
+    /** Recovers to the time of the request, or as far as the archive goes. The server then runs and accepts writes. */
+    RestorePlan.Outcome toRequestedTime() throws PostgresException, IOException, InterruptedException {
+        prepare();
+        if (plan.fork().isPresent()) {
+            if (!recover("--recovery_target_lsn=" + plan.fork().get(), "--recovery_target_inclusive=off")) {
+                throw failure();
+            }
+            return new RestorePlan.Outcome(server.endOfRecovery(), lastTransaction(), false);
+        }
+        Optional<Instant> time = plan.request().time();
+        // PostgreSQL recognizes a time only by a later commit, and exits if there is none. It then goes on without a
+        // target, and the plan judges whether it has ended in the right place.
+        boolean atTarget = time.isPresent() && recover("--recovery_target_time=" + TIME.format(time.get()));
+        if (!atTarget && !recover()) {
+            throw failure();
+        }
+        return new RestorePlan.Outcome(server.endOfRecovery(), lastTransaction(), atTarget);
+    }
+
+    void toRestorePoint(String name) throws PostgresException, IOException, InterruptedException {
+        prepare();
+        if (!recover("--recovery_target_name=" + name)) {
+            throw failure();
+        }
+    }
+
+    private void prepare() throws PostgresException, InterruptedException {
+        server.write(server.log(), "");
+        // Replaying CREATE TABLESPACE would write to the original's directory, which this machine may have. It must
+        // fail instead.
+        server.run("", TIMEOUT, "chmod", "500", server.data().resolve("pg_tblspc"))
+                .orThrow();
+    }
+
+    private boolean recover(String... target) throws PostgresException, IOException, InterruptedException {
+        List<String> options = new ArrayList<>(LOG_FORMAT);
+        options.addAll(List.of(target));
+        // A number would need the history file, which is not archived if the timeline is older than the repository.
+        boolean staysOnTimeline = plan.timeline().equals(plan.base().timeline());
+        options.add("--recovery_target_timeline="
+                + (staysOnTimeline ? "current" : plan.timeline().toString()));
+        // A server that pauses at its target would keep the locks of the transactions that were open then.
+        options.add("--recovery_target_action=promote");
+        return server.tryToStart(options);
+    }
+
+    private PostgresException failure() throws PostgresException, InterruptedException {
+        String progress =
+                lastTransaction().map(time -> " after the commit of " + time).orElse("");
+        return new PostgresException("the recovery has failed" + progress + ": " + server.logTail());
+    }
+
+    /**
+     * This reads the log, because pg_last_xact_replay_timestamp() forgets what an earlier start has replayed, and
+     * because the roles of a lost cluster are unknown.
+     */
+    private Optional<Instant> lastTransaction() throws PostgresException, InterruptedException {
+        String script = "s/^" + LAST_TRANSACTION + "([0-9-]+) ([0-9:.]+)[+]00$/\\1T\\2Z/p";
+        return server.run("", TIMEOUT, "sed", "-nE", script, server.log()).orThrow().lines().stream()
+                .map(Instant::parse)
+                .max(Comparator.naturalOrder());
+    }
+}

@@ -1,0 +1,267 @@
+package org.pgregent.operations.backup;
+
+import com.fasterxml.jackson.databind.JsonNode;
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.PostgresException;
+
+/**
+ * What {@code pgbackrest info} says about the current database of one cluster.
+ *
+ * @param archiveId the directory of its WAL
+ * @param backups oldest first
+ * @param lastSegment the name of the last WAL file in the archive, or an empty string
+ * @param former the database before the last major upgrade
+ */
+public record BackupCatalog(
+        String stanza,
+        String system,
+        int version,
+        String archiveId,
+        List<Backup> backups,
+        String lastSegment,
+        Optional<BackupCatalog> former) {
+    static final List<String> ARGUMENTS =
+            List.of("--io-timeout=5", "--output=json", "--log-level-console=error", "info");
+
+    /**
+     * @param lastSegment the name of the WAL file in which it ends
+     * @param bytes the size of the database
+     * @param owner see {@link Annotation#OWNER}
+     * @param configuration see {@link Annotation#CONFIGURATION}
+     */
+    public record Backup(
+            String label,
+            boolean full,
+            Instant start,
+            Instant stop,
+            String lastSegment,
+            Lsn end,
+            long bytes,
+            boolean hasChecksumErrors,
+            Optional<String> owner,
+            Optional<String> configuration) {
+
+        public Timeline timeline() {
+            return WalSegments.timelineOf(lastSegment);
+        }
+
+        /** The repository has the times in whole seconds. */
+        Instant restorableFrom() {
+            return stop.plusSeconds(1);
+        }
+
+        public boolean reaches(Instant time) {
+            return !time.isBefore(restorableFrom());
+        }
+    }
+
+    /** Returns one catalog for each cluster in the repository. */
+    static List<BackupCatalog> parse(List<String> output) throws PostgresException {
+        try {
+            List<BackupCatalog> all = new ArrayList<>();
+            for (JsonNode stanza : new ObjectMapper().readTree(String.join("\n", output))) {
+                all.add(of(stanza));
+            }
+            return all;
+        } catch (IOException e) {
+            throw new PostgresException(
+                    "the repository cannot be read: 'pgbackrest info' did not print JSON, as happens with a wrong passphrase",
+                    e);
+        }
+    }
+
+    private static BackupCatalog of(JsonNode stanza) throws PostgresException {
+        // The command exits with 0 whatever it finds. The code 2 means that there is no backup yet.
+        JsonNode status = stanza.path("repo").path(0).path("status");
+        if (!Set.of(0, 2).contains(status.path("code").asInt(-1))) {
+            throw new PostgresException("the repository cannot be read: "
+                    + status.path("message")
+                            .asText("no status")
+                            .lines()
+                            .limit(2)
+                            .collect(Collectors.joining(" ")));
+        }
+        return of(stanza, stanza.path("db").size() - 1);
+    }
+
+    private static BackupCatalog of(JsonNode stanza, int index) {
+        JsonNode database = stanza.path("db").path(index);
+        String lastSegment = "";
+        for (JsonNode archive : stanza.path("archive")) {
+            if (archive.at("/database/id").equals(database.path("id"))) {
+                lastSegment = archive.path("max").asText("");
+            }
+        }
+        List<Backup> backups = new ArrayList<>();
+        for (JsonNode backup : stanza.path("backup")) {
+            if (backup.at("/database/id").equals(database.path("id"))) {
+                backups.add(new Backup(
+                        backup.path("label").asText(),
+                        backup.path("type").asText().equals("full"),
+                        Instant.ofEpochSecond(backup.at("/timestamp/start").asLong()),
+                        Instant.ofEpochSecond(backup.at("/timestamp/stop").asLong()),
+                        backup.at("/archive/stop").asText("00000001"),
+                        Lsn.parse(backup.at("/lsn/stop").asText("0/0")),
+                        backup.at("/info/size").asLong(),
+                        backup.path("error").asBoolean(),
+                        Annotation.OWNER.of(backup),
+                        Annotation.CONFIGURATION.of(backup)));
+            }
+        }
+        return new BackupCatalog(
+                stanza.path("name").asText(),
+                database.path("system-id").asText(),
+                database.path("version").asInt(),
+                database.path("version").asInt() + "-" + database.path("id").asInt(),
+                backups,
+                lastSegment,
+                index > 0 ? Optional.of(of(stanza, index - 1)) : Optional.empty());
+    }
+
+    static Optional<Timeline> highestTimelineOf(ClusterView cluster) {
+        Stream<Timeline> ofMembers = cluster.members().stream().flatMap(member -> member.timeline().stream());
+        return Stream.concat(cluster.highestReservedTimeline().stream(), ofMembers)
+                .max(Comparator.naturalOrder());
+    }
+
+    /** A timeline that the cluster has never had belongs to a copy of it. */
+    private static boolean isForeign(Backup backup, ClusterView cluster) {
+        return highestTimelineOf(cluster)
+                .filter(own -> own.isBefore(backup.timeline()))
+                .isPresent();
+    }
+
+    BackupCatalog foreignTo(ClusterView cluster) {
+        return keeping(backup -> isOf(cluster) && isForeign(backup, cluster));
+    }
+
+    /** Whether this is the database that the cluster has now. */
+    boolean isOf(ClusterView cluster) {
+        return cluster.systemId().map(own -> own.value().equals(system)).orElse(true);
+    }
+
+    /** Keeps the backups from which a recovery reaches the present. */
+    BackupCatalog currentIn(ClusterView cluster) {
+        return keeping(
+                backup -> !isForeign(backup, cluster) && !precedes(backup, cluster) && !isAbandoned(backup, cluster));
+    }
+
+    /** Whether a failover has left the backup's timeline before the backup ended. */
+    private static boolean isAbandoned(Backup backup, ClusterView cluster) {
+        return cluster.historyOf(backup.timeline()).stream()
+                .anyMatch(line -> line.switchPoint().isBefore(backup.end()));
+    }
+
+    private boolean precedes(Backup backup, ClusterView cluster) {
+        return cluster.generation()
+                .filter(now -> !now.system().value().equals(system)
+                        || backup.timeline().isBefore(now.start().timeline()))
+                .isPresent();
+    }
+
+    public BackupCatalog keeping(Predicate<Backup> wanted) {
+        return new BackupCatalog(
+                stanza,
+                system,
+                version,
+                archiveId,
+                backups.stream().filter(wanted).toList(),
+                lastSegment,
+                former);
+    }
+
+    /** Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the latest. */
+    BackupCatalog databaseFor(RestoreRequest request) throws PostgresException {
+        boolean namesBackup = request.time().isPresent() || request.set().isPresent();
+        BackupCatalog found = namesBackup
+                ? databases()
+                        .filter(each -> each.backups.stream().anyMatch(request::admits))
+                        .findFirst()
+                        .orElse(this)
+                : lastWithBackups();
+        boolean isSuperseded = !found.equals(this) && !found.backups.isEmpty();
+        if (isSuperseded && request.time().isEmpty() && !request.acceptGap()) {
+            throw new PostgresException(
+                    "the backup is of version %s, from before the last change of the major version: %s"
+                            .formatted(found.version, RestorePlan.ACCEPT_GAP));
+        }
+        // Without --accept-gap, only a time from before the return can be reached.
+        if (hasDiscarded(found) && request.acceptGap() && request.set().isEmpty()) {
+            throw new PostgresException("the last backup before that time is of version " + found.version
+                    + ", which 'regentctl upgrade --back' has discarded: name a backup with --set, or use --to latest");
+        }
+        return found;
+    }
+
+    /** Whether the cluster has returned from that database to an earlier one. */
+    private boolean hasDiscarded(BackupCatalog database) {
+        Set<String> earlier = database.databases().map(BackupCatalog::system).collect(Collectors.toSet());
+        return databases()
+                .takeWhile(later -> !later.equals(database))
+                .anyMatch(later -> !later.system.equals(database.system) && earlier.contains(later.system));
+    }
+
+    /** After {@code upgrade --back}, a database appears a second time, and the one in between was discarded. */
+    private BackupCatalog lastWithBackups() {
+        if (!backups.isEmpty() || former.isEmpty()) {
+            return this;
+        }
+        Optional<BackupCatalog> same = former.get()
+                .databases()
+                .filter(each -> each.system.equals(system))
+                .findFirst();
+        return same.orElse(former.get()).lastWithBackups();
+    }
+
+    /** Returns the latest backup of any of the databases that has this property. */
+    Optional<Backup> latestOfAll(Predicate<Backup> wanted) {
+        return databases()
+                .flatMap(each -> each.keeping(wanted).latest().stream())
+                .findFirst();
+    }
+
+    /** Returns the cluster that may write to the repository. Backups from before there were owners name none. */
+    Optional<String> owner() {
+        return latestOfAll(backup -> backup.owner().isPresent()).flatMap(Backup::owner);
+    }
+
+    /** Returns the last dynamic configuration that the cluster has left here, as JSON. */
+    public Optional<String> lastConfiguration() {
+        return latestOfAll(backup -> backup.configuration().isPresent()).flatMap(Backup::configuration);
+    }
+
+    /** Whether the repository names an owner, and that is not this one. */
+    boolean isTakenFrom(Optional<String> cluster) {
+        return owner().isPresent() && !owner().equals(cluster);
+    }
+
+    /** Returns this database and those before it. */
+    Stream<BackupCatalog> databases() {
+        return Stream.concat(Stream.of(this), former.stream().flatMap(BackupCatalog::databases));
+    }
+
+    Optional<Backup> latest() {
+        return backups.stream().reduce((older, newer) -> newer);
+    }
+
+    Backup requireLatest() throws PostgresException {
+        return latest().orElseThrow(() -> new PostgresException("there is no backup yet"));
+    }
+
+    long lastTimeline() {
+        return lastSegment.isEmpty() ? 1 : Long.parseLong(lastSegment, 0, 8, 16);
+    }
+}

@@ -1,0 +1,96 @@
+package org.pgregent.operations.backup;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Upstream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.operations.backup.BackupCatalog.Backup;
+import org.pgregent.pg.ServerParts;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.copy.BackupRestorer;
+import org.pgregent.pg.observe.TimelineCheck;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+
+/** Fills a new standby's data directory from the latest backup, and replays the archive until the standby can stream the rest. */
+public record BackupClone(
+        PgConfigFiles files,
+        Programs programs,
+        Connections connections,
+        TimelineCheck servers,
+        Supplier<Optional<Generation>> generation)
+        implements BackupRestorer {
+
+    private static final Duration CONFIGURATION_TIMEOUT = Duration.ofSeconds(15);
+    private static final int ROUNDS = 5;
+    private static final int PORT = 5435;
+
+    /** The source has at least this much of its latest WAL, with the default of wal_keep_size. */
+    private static final long STREAMED_BYTES = 64 << 20;
+
+    public BackupClone(ServerParts server) {
+        this(server.files(), server.programs(), server.connections(), server.timelines(), server.cloned()::get);
+    }
+
+    /** Fails if the backup is not in the source's history, or if the archive has a gap after it. Blocks. */
+    @Override
+    public void run(BackupSettings settings, Map<String, String> parameters, Upstream source, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        PgConfig config = files.config();
+        Repository repository = new Repository(settings, config, connections);
+        // A new node fetches the repository's options from the others.
+        for (Deadline wait = deadline.atMost(CONFIGURATION_TIMEOUT);
+                !repository.isConfigured();
+                wait.pause(Duration.ofMillis(200))) {
+            wait.require("waiting for the repository's options");
+        }
+        Optional<Generation> first = generation.get();
+        BackupCatalog catalog = repository.catalog();
+        Backup backup = catalog.requireLatest();
+        // The WAL with which a generation begins is not archived, so no earlier backup leads to it.
+        if (first.filter(start -> !start.system().value().equals(catalog.system())
+                        || backup.timeline().isBefore(start.start().timeline()))
+                .isPresent()) {
+            throw new PostgresException("there is no backup since the last restore or upgrade");
+        }
+        repository.copy(
+                "Restoring",
+                deadline.left(),
+                progress -> {},
+                List.of("--set=" + backup.label(), "--target-timeline=current", "restore"));
+        // The source has moved on during the restore, and does so during each recovery.
+        Lsn reached = backup.end();
+        for (int round = 0; round < ROUNDS; round++) {
+            TimelineCheck.Identity now = servers.identify(source, deadline.atMost(CONFIGURATION_TIMEOUT));
+            Lsn goal = new Lsn(Math.max(0, now.flushed().bytes() - STREAMED_BYTES));
+            if (round > 0 && reached.behind(goal) < STREAMED_BYTES / 2) {
+                break;
+            }
+            List<String> server = new ArrayList<>(RecoveryServer.BOUND);
+            server.addAll(List.of(
+                    programs.find("postgres").toString(),
+                    "-D",
+                    config.dataDir().toString(),
+                    "--recovery_target_timeline=" + now.timeline().number(),
+                    goal.isAfter(reached) ? "--recovery_target_lsn=" + goal : "--recovery_target=immediate",
+                    "--recovery_target_action=shutdown"));
+            server.addAll(new RecoveryServer(
+                            List.of(), programs, config.dataDir(), BackupSettings.directory(config), PORT, parameters)
+                    .options());
+            Commands.run(server, Commands.C_LOCALE, deadline).orThrow();
+            reached = Lsn.max(reached, goal);
+        }
+
+        servers.requireSameCluster(source, Optional.empty(), deadline.atMost(CONFIGURATION_TIMEOUT));
+    }
+}

@@ -1,0 +1,151 @@
+package org.pgregent.operations.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.concurrent.ConcurrentSkipListMap;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.pg.process.DataDirectory;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * The few numbers about the archive that must outlast a failover and a restart. Each node saves them, publishes them in its member
+ * key, and takes over later ones from the others. Times are in seconds since 1970. Thread-safe.
+ */
+public final class BackupRecords {
+
+    private static final Logger LOG = LoggerFactory.getLogger(BackupRecords.class);
+
+    /** The name of the file in the state directory. */
+    public static final String FILE = "backup-records";
+
+    public static final String FIELD = "regent_backup";
+
+    /** The LSN below which the leader has archived all WAL, or has given up on it. */
+    static final String ARCHIVED = "archived_lsn";
+
+    private static final String GENERATION = "generation";
+    public static final String GAP = "gap_at";
+
+    /** When a primary last made a {@link #GAP} on purpose, to keep its disk from filling. */
+    static final String DISCARDED = "discarded_at";
+
+    /** When the latest backup was taken, with whichever tool. */
+    public static final String BACKUP = "backup_at";
+
+    static final String DRILL_BEGAN = "drill_began_at";
+    public static final String DRILL_PASSED = "drill_passed_at";
+    public static final String DRILL_FAILED = "drill_failed_at";
+
+    /** When a drill first failed in a way that a new full backup may cure. */
+    static final String SUSPECTED = "suspected_at";
+
+    private final Path file;
+    private final Map<String, Long> values = new ConcurrentSkipListMap<>();
+
+    BackupRecords(Path file) {
+        this.file = file;
+        try {
+            parse(Files.exists(file) ? Files.readString(file) : "").forEach(this::set);
+        } catch (IOException e) {
+            LOG.warn("Cannot read {}, so the other members' records are used: {}", file, DataDirectory.reason(e));
+        }
+    }
+
+    private static Map<String, Long> parse(String text) {
+        Map<String, Long> parsed = new TreeMap<>();
+        Pattern.compile("(\\w+)=(\\d{1,18})")
+                .matcher(text)
+                .results()
+                .forEach(pair -> parsed.put(pair.group(1), Long.parseLong(pair.group(2))));
+        return parsed;
+    }
+
+    /** Returns the time of the gap in this content of {@link #FILE}, unless a backup has followed it. */
+    public static Optional<Instant> gapIn(String text) {
+        return openGap(parse(text));
+    }
+
+    private static Optional<Instant> openGap(Map<String, Long> records) {
+        long gap = records.getOrDefault(GAP, 0L);
+        boolean isOpen = gap > 0 && gap >= records.getOrDefault(BACKUP, 0L);
+        return isOpen ? Optional.of(Instant.ofEpochSecond(gap)) : Optional.empty();
+    }
+
+    /** Returns zero if the value is unknown. */
+    long get(String name) {
+        return values.getOrDefault(name, 0L);
+    }
+
+    void set(String name, long value) {
+        values.compute(name, (same, old) -> value > 0 ? value : null);
+    }
+
+    void raise(String name, Instant time) {
+        values.merge(name, time.getEpochSecond(), Math::max);
+    }
+
+    Optional<Instant> time(String name) {
+        return Optional.ofNullable(values.get(name)).map(Instant::ofEpochSecond);
+    }
+
+    /** A position in the WAL means nothing to another generation. */
+    void enter(Generation generation) {
+        if (get(GENERATION) != generation.id()) {
+            set(ARCHIVED, get(ARCHIVED) == 0 ? 0 : generation.start().position().bytes());
+            set(GENERATION, generation.id());
+        }
+    }
+
+    boolean hasGap() {
+        return openGap(values).isPresent();
+    }
+
+    /** Returns empty if a drill has passed since. */
+    Optional<Instant> suspectedSince() {
+        return get(SUSPECTED) >= get(DRILL_PASSED) ? time(SUSPECTED) : Optional.empty();
+    }
+
+    /** Whether WAL has been discarded since the latest backup. */
+    boolean hasDiscardedWal() {
+        return hasGap() && get(DISCARDED) > 0 && get(DISCARDED) >= get(BACKUP);
+    }
+
+    Map<String, Long> all() {
+        return new TreeMap<>(values);
+    }
+
+    /** A time in the future comes from a wrong clock, and would hide all later events. */
+    void learnFrom(ClusterView cluster, Instant now) {
+        for (MemberView member : cluster.members()) {
+            Stream.of(GAP, DISCARDED, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)
+                    .forEach(name -> of(member, name)
+                            .filter(time -> time <= now.getEpochSecond())
+                            .ifPresent(time -> values.merge(name, time, Math::max)));
+        }
+    }
+
+    public static Optional<Long> of(MemberView member, String name) {
+        return member.fields().get(FIELD) instanceof Map<?, ?> published
+                        && published.get(name) instanceof Number number
+                        && number.longValue() > 0
+                ? Optional.of(number.longValue())
+                : Optional.empty();
+    }
+
+    synchronized void save() throws IOException {
+        if (!values.isEmpty() || Files.exists(file)) {
+            AtomicFiles.write(file, values + "\n", AtomicFiles.PRIVATE_FILE);
+        }
+    }
+}

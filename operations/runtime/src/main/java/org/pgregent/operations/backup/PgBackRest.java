@@ -1,0 +1,13 @@
+package org.pgregent.operations.backup;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.process.Commands;
+
+/** Runs pgBackRest on one cluster's part of a repository, and fails if it does. Blocks. */
+interface PgBackRest {
+    Commands.Result run(Duration timeout, Consumer<String> onLine, List<String> arguments)
+            throws PostgresException, InterruptedException;
+}

@@ -1,0 +1,274 @@
+package org.pgregent.operations.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.pg.config.ConfFile;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.pg.process.Programs;
+
+/**
+ * Restores the database of a lost cluster on a machine without an agent. It only reads the repository, and nothing that it
+ * leaves has the keys. Its methods block.
+ *
+ * @param asOwner the words that make a program run as the user postgres
+ * @param work a private directory, which {@link #remove} deletes
+ */
+public record RebuiltDatabase(List<String> asOwner, Path work) {
+    /** Names the last file that the archive had at the restore. */
+    private static final String ORIGIN = "pgregent.restored-up-to";
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+
+    private RecoveryServer server(Optional<Path> bin, Map<String, String> parameters) {
+        return new RecoveryServer(asOwner, new Programs(bin, Map.of()), work.resolve("data"), work, 5433, parameters);
+    }
+
+    private RecoveryServer owner() {
+        return server(Optional.empty(), Map.of());
+    }
+
+    /** Returns the clusters in the repository that these options describe. */
+    public List<BackupCatalog> open(List<String> options) throws PostgresException, InterruptedException {
+        owner().stop("immediate");
+        owner().run("", TIMEOUT, "mkdir", "-p", "-m", "700", work).orThrow();
+        owner().write(
+                        work.resolve("repository.conf"),
+                        Repository.globalSection(options) + "log-level-file=off\nlog-timestamp=n\nlock-path=" + work
+                                + "\nspool-path=" + work + "\n");
+        return BackupCatalog.parse(
+                pgBackRest(TIMEOUT, line -> {}, BackupCatalog.ARGUMENTS).lines());
+    }
+
+    /** The backup and the WAL that a request needs. */
+    public static final class Source {
+        private final BackupCatalog database;
+        private final ArchiveIndex archive;
+        private final RestorePlan plan;
+
+        private Source(BackupCatalog database, ArchiveIndex archive, RestoreRequest request) throws PostgresException {
+            this.database = database;
+            this.archive = archive;
+            this.plan = new RestorePlanner(database, archive, Optional.empty()).plan(request);
+        }
+
+        public BackupCatalog database() {
+            return database;
+        }
+
+        /** Returns the dynamic configuration as JSON, which may be newer than the file in the backup. */
+        public Optional<String> configuration() {
+            return database.keeping(backup -> archive.isInHistory(backup, plan.timeline()))
+                    .keeping(
+                            backup -> plan.request().time().map(backup::reaches).orElse(true))
+                    .latest()
+                    .flatMap(BackupCatalog.Backup::configuration);
+        }
+
+        private Attempt attempt() {
+            return new Attempt(
+                    database.system(),
+                    plan.base().label(),
+                    plan.timeline().number(),
+                    plan.request().time().orElse(Instant.MAX),
+                    plan.lastSegment().bytes());
+        }
+    }
+
+    /** Equal attempts restore the same data. */
+    private record Attempt(String system, String backup, long timeline, Instant time, long lastSegment) {}
+
+    /** The file "recovered", with which a repeated command need not repeat the recovery. */
+    private record Recovered(Attempt attempt, long timeline, long lsn, Instant asOf, boolean atTarget) {
+        RestorePlan.Outcome outcome() {
+            return new RestorePlan.Outcome(
+                    new WalEnd(new Timeline(timeline), new Lsn(lsn)), Optional.of(asOf), atTarget);
+        }
+    }
+
+    /** Fails if the repository cannot fulfill the request. */
+    public Source choose(BackupCatalog catalog, RestoreRequest request) throws PostgresException, InterruptedException {
+        BackupCatalog database = catalog.databaseFor(request);
+        return new Source(database, ArchiveListing.read(programFor(database), database), request);
+    }
+
+    /** Copies the backup, replays the WAL, and says what the stopped database then contains. */
+    public RestoredContent restore(Source source, Path bin, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        RestorePlan plan = source.plan;
+        Optional<RestoredContent> earlier = ofLastAttempt(source, progress);
+        if (earlier.isPresent()) {
+            progress.accept("Using the database that the last attempt has restored");
+            return earlier.get();
+        }
+        delete(Stream.of("recovered", "data", "tablespaces").map(work::resolve).toArray());
+        Optional<String> lack = DiskSpace.lackOfRoom(work, plan.base().bytes());
+        if (lack.isPresent()) {
+            throw new PostgresException(lack.get() + ": free some space, or use another --base-dir");
+        }
+        owner().restoreFiles(programFor(source.database), plan.base(), progress);
+        progress.accept("Replaying WAL");
+        RecoveryServer server = restoredServer(bin);
+        RestorePlan.Outcome outcome = new ArchiveRecovery(server, plan).toRequestedTime();
+        server.stop("fast");
+        Recovered recovered = new Recovered(
+                source.attempt(),
+                outcome.end().timeline().number(),
+                outcome.end().position().bytes(),
+                outcome.lastTransaction().orElse(plan.base().start()),
+                outcome.atTarget());
+        server.write(work.resolve("recovered"), BackupJson.text(recovered));
+        return plan.judge(outcome);
+    }
+
+    private Optional<RestoredContent> ofLastAttempt(Source source, Consumer<String> progress)
+            throws InterruptedException {
+        if (!isRecovered()) {
+            return Optional.empty();
+        }
+        try {
+            Recovered last = BackupJson.parse(read("../recovered"), Recovered.class);
+            return last.attempt().equals(source.attempt())
+                    ? Optional.of(source.plan.judge(last.outcome()))
+                    : Optional.empty();
+        } catch (PostgresException | IOException unusable) {
+            // The archive may have been repaired since a recovery that ended early.
+            progress.accept("The last attempt has not restored what is requested, so it is repeated");
+            return Optional.empty();
+        }
+    }
+
+    private RecoveryServer restoredServer(Path bin) throws PostgresException, InterruptedException {
+        return server(Optional.of(bin), ConfFile.values(read("postgresql.conf.backup")));
+    }
+
+    private PgBackRest programFor(BackupCatalog database) {
+        return (timeout, onLine, arguments) -> pgBackRest(
+                timeout,
+                onLine,
+                Stream.concat(Stream.of("--stanza=" + database.stanza()), arguments.stream())
+                        .toList());
+    }
+
+    /** Returns a file of the restored data directory, or an empty string. */
+    public String read(String name) throws PostgresException, InterruptedException {
+        StringBuilder text = new StringBuilder();
+        return Commands.run(
+                                Stream.concat(
+                                                asOwner.stream(),
+                                                Stream.of(
+                                                        "cat",
+                                                        owner().data()
+                                                                .resolve(name)
+                                                                .toString()))
+                                        .toList(),
+                                Map.of(),
+                                Deadline.in(TIMEOUT),
+                                line -> text.append(line).append('\n'))
+                        .isSuccess()
+                ? text.toString()
+                : "";
+    }
+
+    /** Moves the restored database to a new generation, runs the statements in it, and returns their output. */
+    public List<String> beginGeneration(Source source, Path bin, List<String> statements)
+            throws PostgresException, IOException, InterruptedException {
+        BackupCatalog catalog = source.database;
+        RecoveryServer server = restoredServer(bin);
+        server.write(server.data().resolve(ORIGIN), catalog.lastSegment());
+        // The lost cluster may have begun a timeline without archiving any of it, and one number must stay unused.
+        List<String> output = server.beginGeneration(
+                Math.max(server.timeline(), source.archive.highestTimeline() + 1) + 2, statements);
+        server.write(
+                server.data().resolve(GenerationFile.NAME),
+                Generation.of(
+                                System.currentTimeMillis(),
+                                catalog.version(),
+                                server.control().control()) + "\n");
+        return output;
+    }
+
+    private boolean isRecovered() {
+        return work.resolve("recovered").toFile().length() > 0 && Files.exists(work.resolve("data"));
+    }
+
+    /** Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists. */
+    static boolean hasLivingOriginal(Path dataDir, BackupCatalog catalog) throws IOException {
+        return Files.exists(dataDir.resolve(ORIGIN))
+                && Files.readString(dataDir.resolve(ORIGIN)).compareTo(catalog.lastSegment()) < 0
+                && GenerationFile.read(dataDir)
+                        .filter(own ->
+                                catalog.lastTimeline() < own.start().timeline().number())
+                        .isPresent();
+    }
+
+    /** Moves the data into place, and its tablespaces beside it. The lost cluster's configuration files stay behind. */
+    public void install(Path dataDir) throws PostgresException, InterruptedException {
+        owner().run("", Repository.UNLIMITED, "sh", "-ec", """
+                mkdir -p "${1%/*}"
+                cd "$0/data"
+                chmod 700 pg_tblspc
+                rm -f ../recovered patroni.dynamic.json postgresql*.conf*
+                for link in pg_tblspc/*; do
+                  case $(readlink "$link") in "$0"/*)
+                    mv -T "$(readlink "$link")" "$1.tablespace-${link#*/}"
+                    ln -sfn "$1.tablespace-${link#*/}" "$link"
+                  esac
+                done
+                mv -T "$0/data" "$1"
+                sync -f "$1"
+                """, work, dataDir).orThrow();
+    }
+
+    /** Deletes the keys, and everything else unless it is a complete restore, which may have taken hours. Returns whether that stays. */
+    public boolean remove() throws PostgresException, InterruptedException {
+        owner().stop("immediate");
+        delete(isRecovered() ? work.resolve("repository.conf") : work);
+        return isRecovered();
+    }
+
+    private void delete(Object... paths) throws PostgresException, InterruptedException {
+        owner().run(
+                        "",
+                        Repository.UNLIMITED,
+                        Stream.concat(
+                                        Stream.of(
+                                                "sh",
+                                                "-c",
+                                                "[ ! -d \"$0\" ] || chmod 700 \"$0\"; rm -rf -- \"$@\"",
+                                                work.resolve("data/pg_tblspc")),
+                                        Stream.of(paths))
+                                .toArray())
+                .orThrow();
+    }
+
+    private Commands.Result pgBackRest(Duration timeout, Consumer<String> onLine, List<String> arguments)
+            throws PostgresException, InterruptedException {
+        return Repository.checked(Commands.run(
+                Stream.of(
+                                asOwner,
+                                RecoveryServer.BOUND,
+                                List.of("pgbackrest", "--config=" + work.resolve("repository.conf")),
+                                arguments)
+                        .flatMap(List::stream)
+                        .toList(),
+                Commands.C_LOCALE,
+                Deadline.in(timeout),
+                onLine));
+    }
+}

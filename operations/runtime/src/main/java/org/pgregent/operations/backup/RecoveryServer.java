@@ -1,0 +1,259 @@
+package org.pgregent.operations.backup;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.host.ProcFs;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.observe.Timelines;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.process.ServerLog;
+import org.pgregent.pg.process.ServerProcesses;
+import org.pgregent.pg.replication.SkippedTimelines;
+
+/**
+ * A PostgreSQL server that recovers a backup and must affect nothing else. Its methods block.
+ *
+ * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because root must not follow a backup's links
+ * @param sockets a private directory, so that a login needs no password, which would be that of the restored time
+ */
+public record RecoveryServer(
+        List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
+    private static final Duration TIMEOUT = Duration.ofMinutes(2);
+
+    /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
+    public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
+
+    /** Without workers, no subscription and no job scheduler runs. Only without hot_standby may that limit be below the primary's. */
+    private static final List<String> ISOLATED = List.of(
+            "--listen_addresses=",
+            "--archive_mode=off",
+            "--hot_standby=off",
+            "--max_worker_processes=0",
+            "--max_logical_replication_workers=0",
+            "--synchronous_standby_names=",
+            "--primary_conninfo=",
+            "--recovery_min_apply_delay=0",
+            "--archive_cleanup_command=",
+            "--recovery_end_command=",
+            "--ssl=off",
+            "--shared_buffers=128MB",
+            "--huge_pages=off",
+            "--max_wal_size=512MB",
+            "--logging_collector=off",
+            "--log_destination=stderr",
+            "--autovacuum=off",
+            "--config-file=/dev/null",
+            "--ident_file=/dev/null");
+
+    public List<String> options() throws PostgresException, InterruptedException {
+        Path rules = sockets.resolve("hba-" + port);
+        write(rules, "local all all trust\n");
+        List<String> options = new ArrayList<>(ISOLATED);
+        options.addAll(List.of("--port=" + port, "--unix_socket_directories=" + sockets, "--hba_file=" + rules));
+        Stream.of(
+                        "shared_preload_libraries",
+                        "dynamic_library_path",
+                        "max_prepared_transactions",
+                        "max_locks_per_transaction",
+                        "max_connections",
+                        "max_replication_slots",
+                        "track_commit_timestamp")
+                .filter(parameters::containsKey)
+                .forEach(name -> options.add("--" + name + "=" + parameters.get(name)));
+        return options;
+    }
+
+    /**
+     * Copies a backup into this data directory, and its tablespaces beside it. pgBackRest would take the last timeline
+     * in the archive for the latest, even one of another history, so {@link ArchiveRecovery} sets the targets.
+     */
+    void restoreFiles(PgBackRest program, BackupCatalog.Backup backup, Consumer<String> progress)
+            throws PostgresException, InterruptedException {
+        String activity = "Restoring the backup " + backup.label();
+        progress.accept(activity);
+        List<String> arguments = List.of(
+                "--log-level-console=detail",
+                "--pg1-path=" + data,
+                "--tablespace-map-all=" + data.resolveSibling("tablespaces"),
+                "--set=" + backup.label(),
+                "--target-timeline=current",
+                "--archive-mode=off",
+                "restore");
+        try {
+            program.run(Repository.UNLIMITED, Repository.percentages(activity, progress), arguments);
+        } catch (PostgresException e) {
+            throw new PostgresException(
+                    e.getMessage() + ". If the backup " + backup.label()
+                            + " is damaged, a restore can begin with another: see --set",
+                    e);
+        }
+    }
+
+    /** Returns when the server accepts writes. */
+    void start() throws PostgresException, IOException, InterruptedException {
+        if (!tryToStart(List.of())) {
+            throw new PostgresException("PostgreSQL does not start on the restored data: " + logTail());
+        }
+    }
+
+    /** Returns true when the server accepts writes, or false when it has exited. Fails if it nearly fills the disk. */
+    boolean tryToStart(List<String> moreOptions) throws PostgresException, IOException, InterruptedException {
+        if (!mayBeRunning()) {
+            String all = BackupSettings.quoted(options()) + " " + BackupSettings.quoted(moreOptions);
+            // A failure shows in the loop below, and the log has the server's own reason.
+            run("", TIMEOUT, programs.find("pg_ctl"), "start", "-D", data, "-l", log(), "-o", all);
+        }
+        for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
+            Optional<String> lack = DiskSpace.lackOfRoom(data, 0);
+            if (lack.isPresent()) {
+                throw new PostgresException(lack.get());
+            } else if (!mayBeRunning()) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    Path log() {
+        return data.resolveSibling("postmaster.log");
+    }
+
+    /** The file is deleted with the data, so this does not name it. */
+    String logTail() {
+        return new ServerLog(log(), data).tail().replaceFirst(" \\(more in .*", "");
+    }
+
+    /** Without CAP_SYS_PTRACE, even root cannot see the working directory of the server, but only its command line. */
+    private boolean mayBeRunning() {
+        long pid = ServerProcesses.pidInFile(data).orElse(0);
+        if (ProcFs.hidesWorkingDirectory(pid)) {
+            return ProcFs.title(pid).contains(data.normalize().toString());
+        }
+        return ProcFs.hasWorkingDirectory(pid, data);
+    }
+
+    private boolean isReady() throws IOException {
+        try {
+            return mayBeRunning()
+                    && Files.readString(data.resolve("postmaster.pid")).contains("\nready");
+        } catch (NoSuchFileException exited) {
+            return false;
+        }
+    }
+
+    public void stop(String mode) throws PostgresException, InterruptedException {
+        if (mayBeRunning()) {
+            run("", Repository.UNLIMITED, programs.find("pg_ctl"), "stop", "-t", "3600", "-m", mode, "-D", data)
+                    .orThrow();
+        }
+    }
+
+    /** Returns the timeline of the recovered server, which has a history file even before its first checkpoint. */
+    long timeline() {
+        return new SkippedTimelines(data).newest().map(Timeline::number).orElse(1L);
+    }
+
+    /**
+     * Moves the recovered server to a timeline that nobody else uses, runs the statements, and leaves it shut down. Only that
+     * timeline's files remain in pg_wal, so the others never reach an archive. Returns the statements' output.
+     */
+    List<String> beginGeneration(long timeline, List<String> statements)
+            throws PostgresException, IOException, InterruptedException {
+        start();
+        stop("fast");
+        if (timeline() >= timeline) {
+            throw new PostgresException("the copy has used timeline " + timeline + " already: repeat this command");
+        }
+        // With these settings in a file, any later start completes an interrupted promotion.
+        write(
+                data.resolve("postgresql.auto.conf"),
+                "restore_command = 'false'\nrecovery_target_timeline = 'current'\n");
+        for (long skipped = 2; skipped < timeline; skipped++) {
+            Path history = data.resolve("pg_wal/%08X.history".formatted(skipped));
+            if (Files.notExists(history)) {
+                write(history, "# not used\n");
+            }
+        }
+        write(data.resolve("recovery.signal"), "");
+        start();
+        stop("fast");
+        write(data.resolve("postgresql.auto.conf"), "");
+        List<Object> single = new ArrayList<>(List.of(programs.find("postgres"), "--single", "-D", data));
+        single.addAll(options());
+        single.addAll(List.of(
+                "--exit_on_error=on",
+                "--log_statement=none",
+                "--log_min_duration_statement=-1",
+                "--log_min_error_statement=panic",
+                "--log_error_verbosity=terse",
+                "--search_path=pg_catalog",
+                "--password_encryption=scram-sha-256",
+                "--default_transaction_read_only=off",
+                "--pg_stat_statements.track=none",
+                "postgres"));
+        List<String> output = run(String.join("\n", statements) + "\n", TIMEOUT, single.toArray())
+                .orThrow()
+                .lines();
+        run(
+                        "",
+                        TIMEOUT,
+                        "find",
+                        data.resolve("pg_wal"),
+                        "-type",
+                        "f",
+                        "!",
+                        "-name",
+                        "%08X*".formatted(timeline),
+                        "-delete")
+                .orThrow();
+        write(data.resolve("pg_wal/archive_status/%08X.history.ready".formatted(timeline)), "");
+        return output;
+    }
+
+    void write(Path file, String text) throws PostgresException, InterruptedException {
+        run(text, TIMEOUT, "sh", "-c", "umask 077 && cat >\"$0\"", file).orThrow();
+    }
+
+    Commands.Result run(String input, Duration timeout, Object... command)
+            throws PostgresException, InterruptedException {
+        return Commands.run(
+                Stream.concat(asOwner.stream(), Stream.of(command).map(String::valueOf))
+                        .toList(),
+                Commands.C_LOCALE,
+                input,
+                Deadline.in(timeout),
+                line -> {});
+    }
+
+    /** Returns where the recovery has ended, which is where the server's new timeline has begun. */
+    WalEnd endOfRecovery() throws PostgresException, InterruptedException {
+        Path file = data.resolve("pg_wal/%08X.history".formatted(timeline()));
+        List<PostgresView.HistoryLine> history = Timelines.parse(
+                String.join("\n", run("", TIMEOUT, "cat", file).orThrow().lines()));
+        PostgresView.HistoryLine last = history.get(history.size() - 1);
+        return new WalEnd(last.timeline(), last.switchPoint());
+    }
+
+    ControlData.Listing control() throws PostgresException, InterruptedException {
+        return ControlData.Listing.parse(run("", TIMEOUT, programs.find("pg_controldata"), data)
+                .orThrow()
+                .lines());
+    }
+}

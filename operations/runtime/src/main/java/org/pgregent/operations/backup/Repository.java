@@ -1,0 +1,213 @@
+package org.pgregent.operations.backup;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.sql.Connections;
+
+/** Runs pgBackRest on one repository. Its methods block. */
+record Repository(BackupSettings settings, PgConfig config, Connections connections) implements PgBackRest {
+
+    static final Duration UNLIMITED = Duration.ofDays(30);
+
+    private static final Duration SHORT = Duration.ofSeconds(30);
+    private static final Pattern OPTION = Pattern.compile("repo1-(type|path|(s3|storage|cipher)-[a-z-]+)=\\P{Cntrl}+");
+    private static final Pattern PERCENT = Pattern.compile("(?:backup|restore) file .*[( ](\\d+)(?:\\.\\d+)?%\\)");
+
+    /** After a partial write, pgBackRest exits with this code, but can name the reason of an earlier error. */
+    private static final int WRITE_ERROR = 64;
+
+    /** With less, a repository may not take another segment. */
+    private static final long FREE_BYTES_MIN = 16 << 20;
+
+    private static final String NODE = """
+            repo1-retention-full-type=time
+            repo1-retention-full=%s
+            repo1-bundle=y
+            compress-type=zst
+            start-fast=y
+            log-level-file=off
+            log-timestamp=n
+            lock-path=%s
+            spool-path=%2$s
+
+            [%s]
+            pg1-path=%s
+            pg1-port=%s
+            pg1-database=%s
+            """;
+
+    boolean isConfigured() {
+        return Files.exists(settings.file(config));
+    }
+
+    /** Returns the lines that are the same on all nodes. They include the keys. */
+    List<String> options() throws IOException {
+        return Files.readAllLines(settings.file(config)).stream()
+                .filter(OPTION.asMatchPredicate())
+                .toList();
+    }
+
+    /** Returns the beginning of a configuration file. */
+    static String globalSection(List<?> options) throws PostgresException {
+        List<String> lines = options.stream().map(String::valueOf).toList();
+        if (lines.isEmpty() || !lines.stream().allMatch(OPTION.asMatchPredicate())) {
+            throw new PostgresException(
+                    "an option of the repository is empty, unknown, or contains a control character");
+        }
+        return "[global]\n" + String.join("\n", lines) + "\n";
+    }
+
+    void configure(List<?> options) throws IOException, PostgresException {
+        Path directory = BackupSettings.directory(config);
+        AtomicFiles.createPrivateDirectory(directory);
+        AtomicFiles.write(
+                settings.file(config),
+                globalSection(options)
+                        + NODE.formatted(
+                                settings.keepDays(),
+                                directory,
+                                config.scope(),
+                                config.dataDir(),
+                                connections.localAddress().port(),
+                                config.database()),
+                AtomicFiles.PRIVATE_FILE);
+    }
+
+    /** Creates the cluster's place in the repository. pgBackRest refuses if another database has it. */
+    void create() throws PostgresException, InterruptedException {
+        run(SHORT, line -> {}, List.of("--io-timeout=5", "stanza-create"));
+    }
+
+    /** Waits until the primary's current WAL is in the repository. */
+    void flush() throws PostgresException, InterruptedException {
+        run(SHORT.multipliedBy(2), line -> {}, List.of("--archive-timeout=30", "check"));
+    }
+
+    /** Makes the repository accept the WAL of another major version. The backups of the former one stay. */
+    void upgrade() throws PostgresException, InterruptedException {
+        run(SHORT, line -> {}, List.of("--io-timeout=5", "stanza-upgrade"));
+    }
+
+    BackupCatalog catalog() throws PostgresException, InterruptedException {
+        return BackupCatalog.parse(
+                        run(SHORT, line -> {}, BackupCatalog.ARGUMENTS).lines())
+                .stream()
+                .findFirst()
+                .orElseThrow(() -> new PostgresException("the repository cannot be read: no status"));
+    }
+
+    /** Runs a backup or a restore, and reports how much of it is done. */
+    void copy(String activity, Duration timeout, Consumer<String> progress, List<String> arguments)
+            throws PostgresException, InterruptedException {
+        progress.accept(activity);
+        run(
+                timeout,
+                percentages(activity, progress),
+                Stream.concat(Stream.of("--log-level-console=detail"), arguments.stream())
+                        .toList());
+    }
+
+    /** Sets a note on a backup. It travels in the environment, which other users cannot see. */
+    void annotate(BackupCatalog.Backup backup, Annotation note, String value)
+            throws PostgresException, InterruptedException {
+        run(
+                SHORT,
+                line -> {},
+                List.of("--io-timeout=5", "--set=" + backup.label(), "annotate"),
+                Map.of("PGBACKREST_ANNOTATION", note.option(value)));
+    }
+
+    /** Says so if the repository is a directory on a full disk. pgBackRest often reports only a consequence of that. */
+    Optional<String> lackOfRoom() throws IOException {
+        List<String> options = isConfigured() ? options() : List.of();
+        if (options.contains("repo1-type=s3")) {
+            return Optional.empty();
+        }
+        for (String option : options) {
+            String[] parts = option.split("=", 2);
+            if (parts[0].equals("repo1-path") && isFull(new File(parts[1]))) {
+                return Optional.of("the repository " + parts[1] + " is full");
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** A file system without a known size reports zero for both. */
+    private static boolean isFull(File directory) {
+        return directory.getTotalSpace() > 0 && directory.getUsableSpace() < FREE_BYTES_MIN;
+    }
+
+    @Override
+    public Commands.Result run(Duration timeout, Consumer<String> onLine, List<String> arguments)
+            throws PostgresException, InterruptedException {
+        return run(timeout, onLine, arguments, Map.of());
+    }
+
+    private Commands.Result run(
+            Duration timeout, Consumer<String> onLine, List<String> arguments, Map<String, String> variables)
+            throws PostgresException, InterruptedException {
+        Deadline deadline = Deadline.in(timeout);
+        try {
+            List<String> command = Stream.of(RecoveryServer.BOUND, settings.program(config), arguments)
+                    .flatMap(List::stream)
+                    .toList();
+            Map<String, String> environment = new HashMap<>(connections.localEnvironment());
+            environment.putAll(variables);
+            Commands.Result result = Commands.run(command, environment, deadline, onLine);
+            if (!result.isSuccess()) {
+                throw new PostgresException(
+                        lackOfRoom().map(full -> full + "; ").orElse("") + errorOf(result));
+            }
+            return result;
+        } catch (PostgresException e) {
+            if (deadline.hasPassed()) {
+                throw new PostgresException(
+                        "the repository has not answered within " + timeout.toSeconds() + " s: " + e.getMessage(), e);
+            }
+            throw e;
+        } catch (IOException e) {
+            throw new PostgresException("cannot run pgBackRest: " + DataDirectory.reason(e), e);
+        }
+    }
+
+    static Consumer<String> percentages(String activity, Consumer<String> progress) {
+        return line -> PERCENT.matcher(line)
+                .results()
+                .forEach(done -> progress.accept(activity + ": " + done.group(1) + " %"));
+    }
+
+    static Commands.Result checked(Commands.Result result) throws PostgresException {
+        if (result.isSuccess()) {
+            return result;
+        }
+        throw new PostgresException(errorOf(result));
+    }
+
+    private static String errorOf(Commands.Result result) {
+        // The lines that follow an error can quote requests and responses, with the name of the key.
+        return result.lines().stream()
+                .filter(line -> line.contains("ERROR: "))
+                .findFirst()
+                .map(line ->
+                        "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "")
+                                + (result.exitCode() == WRITE_ERROR ? "; check for a full disk" : ""))
+                .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest");
+    }
+}

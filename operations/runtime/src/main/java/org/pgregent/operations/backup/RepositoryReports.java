@@ -1,0 +1,103 @@
+package org.pgregent.operations.backup;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.sql.LocalSql;
+
+/** Answers the questions of {@code regentctl backup enable} and {@code list}. Its methods block. */
+record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary) {
+    private static final Duration TIMEOUT = Duration.ofSeconds(10);
+
+    /** The primary is asked first. A standby that then finds what it has created uses the same repository. */
+    Map<String, Object> prepare(List<?> options) throws PostgresException, IOException, InterruptedException {
+        repository.configure(options);
+        if (onPrimary) {
+            repository.create();
+        }
+        BackupCatalog catalog = repository.catalog();
+        if (RebuiltDatabase.hasLivingOriginal(repository.config().dataDir(), catalog)) {
+            throw new PostgresException(
+                    "this cluster is a copy, and its original still writes to that repository: use another path");
+        }
+        boolean hasBackups = catalog.latestOfAll(backup -> true).isPresent();
+        boolean hasOtherOwner =
+                hasBackups && !catalog.owner().equals(repository.settings().owner());
+        return sql.runLong(
+                "reading the settings for archiving",
+                Deadline.in(TIMEOUT),
+                statement -> Map.of(
+                        "has_backups",
+                        hasBackups,
+                        "has_other_owner",
+                        hasOtherOwner,
+                        "needs_restart",
+                        "off".equals(LocalSql.text(statement, "SHOW archive_mode")),
+                        "has_archive",
+                        !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
+                                .contains(
+                                        LocalSql.text(
+                                                statement,
+                                                "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))));
+    }
+
+    /** Makes the cluster of these settings the repository's owner. */
+    void takeOver() throws PostgresException, InterruptedException {
+        Optional<BackupCatalog.Backup> latest = repository.catalog().latestOfAll(backup -> true);
+        String owner =
+                repository.settings().owner().orElseThrow(() -> new PostgresException("the request names no owner"));
+        if (latest.isPresent()) {
+            repository.annotate(latest.get(), Annotation.OWNER, owner);
+        }
+    }
+
+    BackupList describe(
+            BackupCatalog catalog, List<BackupList.Range> ranges, BackupRecords records, ClusterView cluster)
+            throws PostgresException, InterruptedException {
+        List<BackupCatalog.Backup> foreign = catalog.foreignTo(cluster).backups();
+        List<BackupList.Entry> backups = catalog.databases()
+                .flatMap(database -> database.backups().stream())
+                .sorted(Comparator.comparing(BackupCatalog.Backup::stop))
+                .map(each -> new BackupList.Entry(
+                        each.label(),
+                        each.full(),
+                        each.restorableFrom(),
+                        each.timeline().number(),
+                        each.bytes(),
+                        each.hasChecksumErrors(),
+                        foreign.contains(each)))
+                .toList();
+        String drill = records.time(BackupRecords.DRILL_PASSED)
+                .map(time -> time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s")
+                .orElse("none");
+        Instant limit = backlogSince().orElse(Instant.MAX);
+        return new BackupList(
+                ranges.stream()
+                        .map(range -> range.ending() == BackupList.Ending.OPEN ? range.endingBy(limit) : range)
+                        .toList(),
+                backups,
+                drill,
+                BackupSettings.quoted(repository.settings().program(repository.config())));
+    }
+
+    /** The time of archiving says nothing about the content of a file that has waited. */
+    private Optional<Instant> backlogSince() throws PostgresException, InterruptedException {
+        if (!onPrimary) {
+            return Optional.empty();
+        }
+        String query = "SELECT floor(extract(epoch FROM min(modification)))::bigint"
+                + " FROM pg_ls_archive_statusdir() WHERE name LIKE '%.ready'";
+        String seconds = sql.runLong(
+                "listing the unarchived WAL", Deadline.in(TIMEOUT), statement -> LocalSql.text(statement, query));
+        return Optional.ofNullable(seconds).map(Long::parseLong).map(Instant::ofEpochSecond);
+    }
+}

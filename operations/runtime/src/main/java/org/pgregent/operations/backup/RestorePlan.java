@@ -1,0 +1,83 @@
+package org.pgregent.operations.backup;
+
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.model.WalEnd;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.operations.backup.BackupCatalog.Backup;
+
+/**
+ * How a request is restored, and how far its recovery must get. It does no I/O.
+ *
+ * @param timeline the last timeline of the history
+ * @param lastSegment the start of the last segment that the recovery can reach
+ * @param gap what keeps it from reaching the end of the history
+ * @param fork where it must stop; see {@link ArchiveIndex.Reach}
+ * @param rival a later history that may have begun before the requested time, unless this one has a commit after it
+ * @param unarchived why the archive may lack the last commits of the history
+ */
+record RestorePlan(
+        RestoreRequest request,
+        Backup base,
+        Timeline timeline,
+        Lsn lastSegment,
+        Optional<String> gap,
+        Optional<Lsn> fork,
+        Optional<Timeline> rival,
+        Optional<String> unarchived) {
+
+    static final String ACCEPT_GAP = "to go on without the later commits, add --accept-gap";
+
+    /**
+     * Where a recovery has ended.
+     *
+     * @param atTarget whether it has stopped at its target, and not for lack of WAL
+     */
+    record Outcome(WalEnd end, Optional<Instant> lastTransaction, boolean atTarget) {}
+
+    /** Says what the data contains. Fails if that is not what was requested, because PostgreSQL takes any gap for the end. */
+    RestoredContent judge(Outcome outcome) throws PostgresException {
+        Instant asOf = outcome.lastTransaction().orElse(base.start());
+        if (request.time().filter(asOf::isAfter).isPresent()) {
+            throw new PostgresException(
+                    "the archive has changed during the recovery, which went past %s: repeat this command"
+                            .formatted(request.time().get()));
+        }
+        List<String> warnings = new ArrayList<>();
+        if (!outcome.atTarget()) {
+            if (rival.isPresent()) {
+                throw new PostgresException(
+                        "the last commit of timeline %s is from %s, and timeline %s may have later ones: %s"
+                                .formatted(timeline, asOf, rival.get(), "choose one with --timeline"));
+            }
+            Optional<String> obstacle = obstacleAt(outcome.end());
+            if (obstacle.isPresent() && !request.acceptGap()) {
+                throw new PostgresException("the recovery has only the commits up to %s, because %s: %s"
+                        .formatted(asOf, obstacle.get(), ACCEPT_GAP));
+            }
+            obstacle.ifPresent(why -> warnings.add("Later commits are missing, because " + why + "."));
+            unarchived.ifPresent(warnings::add);
+        }
+        if (base.hasChecksumErrors()) {
+            warnings.add("The backup has pages with checksum errors. An earlier one may not; --set chooses it.");
+        }
+        return new RestoredContent(
+                request.options(),
+                outcome.atTarget(),
+                asOf,
+                outcome.end().timeline().number(),
+                base.label(),
+                warnings);
+    }
+
+    private Optional<String> obstacleAt(WalEnd end) {
+        if (end.position().isAfter(lastSegment)) {
+            return gap;
+        }
+        return Optional.of("the archived WAL after " + end + " is damaged, incomplete or could not be fetched");
+    }
+}

@@ -1,0 +1,286 @@
+package org.pgregent.operations.backup;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.Timeline;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.operations.backup.ArchiveIndex.Reach;
+import org.pgregent.operations.backup.BackupCatalog.Backup;
+
+/**
+ * Chooses the history and the backup for a request, or says why there is none. It does no I/O.
+ *
+ * @param cluster empty if the cluster is lost, or has another database by now
+ */
+record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Cluster> cluster) {
+
+    /** How far the repository's clock may be ahead of the nodes' clocks. */
+    private static final Duration CLOCK_TOLERANCE = Duration.ofMinutes(1);
+
+    /**
+     * What only the running cluster knows.
+     *
+     * @param first the first timeline of its generation
+     * @param last its highest timeline. A later one belongs to a copy of the cluster
+     * @param flushed a time before which all its commits are archived
+     * @param flushFailure why its latest WAL is not archived
+     * @param gap when it gave up or lost WAL, unless it has a later backup
+     */
+    record Cluster(
+            Timeline first,
+            Timeline last,
+            Optional<Instant> flushed,
+            Optional<String> flushFailure,
+            Optional<Instant> gap) {}
+
+    RestorePlan plan(RestoreRequest request) throws PostgresException {
+        if (database.backups().isEmpty() || ownTimelines().isEmpty()) {
+            throw new PostgresException("there is no backup yet: run 'regentctl backup now'");
+        }
+        Timeline tip = history(request);
+        Backup base = base(request, tip);
+        Reach reach = archive.reach(base, tip);
+        Optional<Cluster> writer = writerOf(tip);
+        Optional<String> gap = reach.missing()
+                .map(segment -> "the archive lacks the WAL segment " + segment)
+                .or(() -> writer.flatMap(Cluster::gap).map(time -> "the archive has had a gap since " + time));
+        if (!request.acceptGap()) {
+            requireReach(request, reach, gap, writer.flatMap(Cluster::flushed));
+        }
+        Lsn lastSegment = archive.segments().startOf(archive.segments().lastBefore(reach.end()));
+        return new RestorePlan(
+                request, base, tip, lastSegment, gap, reach.fork(), rival(request, tip), unarchived(tip));
+    }
+
+    /** The archive's times tell when a history was replaced only if its files were archived in order and never copied. */
+    private Optional<Timeline> rival(RestoreRequest request, Timeline tip) {
+        if (request.time().isEmpty() || request.timeline().isPresent()) {
+            return Optional.empty();
+        }
+        boolean wasCopied = database.backups().stream()
+                .filter(backup -> ownTimelines().contains(backup.timeline()))
+                .anyMatch(backup ->
+                        archive.begunBy(backup.timeline()).isAfter(backup.stop().plus(CLOCK_TOLERANCE)));
+        return successorOf(tip)
+                .filter(next -> wasCopied || lastArchived(tip).isAfter(begunBy(next)))
+                .map(archive::tipOf);
+    }
+
+    private Optional<Timeline> successorOf(Timeline tip) {
+        return ownTimelines().stream().filter(tip::isBefore).findFirst();
+    }
+
+    private String succession(Timeline tip) {
+        return successorOf(tip)
+                .map(next -> " Timeline " + next + " had begun by " + begunBy(next) + ".")
+                .orElse("");
+    }
+
+    /** Refuses beforehand what would fail after the restore, which may take hours. */
+    private void requireReach(RestoreRequest request, Reach reach, Optional<String> gap, Optional<Instant> flushed)
+            throws PostgresException {
+        boolean isArchived =
+                request.time().filter(time -> covers(reach.until(), time)).isPresent();
+        if (isArchived) {
+            return;
+        }
+        if (gap.isPresent()) {
+            throw new PostgresException("a recovery gets no further than %s, because %s: %s"
+                    .formatted(reach.until(), gap.get(), RestorePlan.ACCEPT_GAP));
+        }
+        if (request.time().isPresent()
+                && flushed.filter(request.time().get()::isBefore).isEmpty()) {
+            throw outside(request.time().get(), "add --accept-gap for the commits that were archived before it");
+        }
+    }
+
+    /** The repository rounds its times down to seconds. */
+    private static boolean covers(Instant archived, Instant time) {
+        return time.isBefore(archived.plusSeconds(1));
+    }
+
+    private Timeline history(RestoreRequest request) throws PostgresException {
+        if (request.timeline().isPresent()) {
+            Timeline chosen = request.timeline().get();
+            if (!archive.timelines().contains(chosen)) {
+                throw new PostgresException("the archive has no timeline " + chosen + ". " + choices());
+            }
+            return chosen;
+        }
+        Set<Timeline> tips =
+                request.time().isPresent() ? currentAt(request.time().get()) : latest();
+        if (tips.size() > 1) {
+            throw new PostgresException(
+                    "the timelines %s have different commits for that time: choose one with --timeline.%s %s"
+                            .formatted(tips, succession(Collections.min(tips)), choices()));
+        }
+        return tips.iterator().next();
+    }
+
+    /** Returns the history of the timeline that began last before this time, and those that archived WAL afterwards. */
+    private Set<Timeline> currentAt(Instant time) throws PostgresException {
+        List<Timeline> begun = ownTimelines().stream()
+                .filter(each -> !begunBy(each).isAfter(time))
+                .toList();
+        if (begun.isEmpty()) {
+            throw outside(time);
+        }
+        Set<Timeline> tips = new TreeSet<>(Set.of(archive.tipOf(Collections.max(begun))));
+        begun.stream()
+                .filter(each -> covers(lastArchived(each), time))
+                .map(archive::tipOf)
+                .forEach(tips::add);
+        return tips;
+    }
+
+    /** Returns the history of the highest timeline, and those of which the repository shows that they lived on beside it. */
+    private Set<Timeline> latest() throws PostgresException {
+        Timeline highest = Collections.max(ownTimelines());
+        if (cluster.isPresent()) {
+            if (writerOf(highest).isEmpty()) {
+                throw new PostgresException("nothing was archived since the cluster's data was replaced: "
+                        + "choose an earlier history with --timeline. " + choices());
+            }
+            return Set.of(highest);
+        }
+        Set<Timeline> tips = new TreeSet<>(Set.of(highest));
+        for (Timeline other : ownTimelines()) {
+            boolean archivedLater = lastArchived(other).isAfter(lastArchived(highest));
+            boolean backedUpMeanwhile = startsOfBackups(other).anyMatch(begunBy(highest)::isBefore);
+            if (archivedLater || backedUpMeanwhile) {
+                tips.add(archive.tipOf(other));
+            }
+        }
+        return tips;
+    }
+
+    private Backup base(RestoreRequest request, Timeline tip) throws PostgresException {
+        BackupCatalog inHistory = database.keeping(backup -> archive.isInHistory(backup, tip));
+        Optional<Backup> base = inHistory.keeping(request::admits).latest();
+        if (base.isPresent()) {
+            return base.get();
+        } else if (request.set().isPresent()) {
+            throw new PostgresException("no backup %s precedes that time on timeline %s, which has the backups %s"
+                    .formatted(
+                            request.set().get(),
+                            tip,
+                            inHistory.backups().stream().map(Backup::label).toList()));
+        } else if (request.time().isPresent()) {
+            throw outside(request.time().get());
+        }
+        throw new PostgresException("timeline " + tip + " has no backup: choose another with --timeline. " + choices());
+    }
+
+    private Optional<String> unarchived(Timeline tip) {
+        Optional<Cluster> writer = writerOf(tip);
+        if (writer.isPresent()) {
+            return flushFailure().map(failure -> "Later commits may be missing. " + failure);
+        }
+        return Optional.of("The archive of timeline " + tip
+                + " has no later commit. Any that were not archived are missing." + succession(tip));
+    }
+
+    private Optional<String> flushFailure() {
+        return cluster.flatMap(Cluster::flushFailure).map(why -> "The primary has not archived its latest WAL: " + why);
+    }
+
+    private PostgresException outside(Instant time) {
+        return outside(time, "'latest'");
+    }
+
+    private PostgresException outside(Instant time, String alternative) {
+        return new PostgresException(time + " is outside the restorable range: give another time, or " + alternative
+                + ". " + choices() + flushFailure().map(". "::concat).orElse(""));
+    }
+
+    private String choices() {
+        return "The repository can restore "
+                + ranges().stream().map(BackupList.Range::describe).collect(Collectors.joining("; "));
+    }
+
+    /** Returns a range for each history, or several if it has gaps. The latest comes first. */
+    List<BackupList.Range> ranges() {
+        Map<Timeline, Instant> beginnings = new TreeMap<>();
+        ownTimelines().forEach(each -> beginnings.putIfAbsent(archive.tipOf(each), begunBy(each)));
+        List<BackupList.Range> ranges = new ArrayList<>();
+        beginnings.forEach((tip, begun) -> ranges.addAll(rangesOf(tip, begun)));
+        Collections.reverse(ranges);
+        return ranges;
+    }
+
+    private List<BackupList.Range> rangesOf(Timeline tip, Instant begun) {
+        List<BackupList.Range> ranges = new ArrayList<>();
+        Map<Lsn, List<Backup>> byEnd = database.keeping(each -> archive.isInHistory(each, tip)).backups().stream()
+                .filter(backup -> !archive.reach(backup, tip).end().isBefore(backup.end()))
+                .collect(Collectors.groupingBy(
+                        backup -> archive.reach(backup, tip).end(), TreeMap::new, Collectors.toList()));
+        for (List<Backup> backups : byEnd.values()) {
+            Backup last = backups.get(backups.size() - 1);
+            Reach reach = archive.reach(last, tip);
+            // The times before a history has begun belong to the one from which it has branched off.
+            Instant from = Collections.max(List.of(begun, backups.get(0).restorableFrom()));
+            if (!from.isAfter(reach.until())) {
+                ranges.add(new BackupList.Range(
+                        database.version(),
+                        tip.number(),
+                        from,
+                        reach.until(),
+                        reach.end().bytes(),
+                        last.label(),
+                        ending(tip, reach)));
+            }
+        }
+        return ranges;
+    }
+
+    private BackupList.Ending ending(Timeline tip, Reach reach) {
+        Optional<Cluster> writer = writerOf(tip);
+        if (reach.missing().isPresent() || writer.flatMap(Cluster::gap).isPresent()) {
+            return BackupList.Ending.GAP;
+        }
+        return writer.isPresent() ? BackupList.Ending.OPEN : BackupList.Ending.CLOSED;
+    }
+
+    /** Returns the running cluster if this is its present history. */
+    private Optional<Cluster> writerOf(Timeline tip) {
+        if (!tip.equals(Collections.max(ownTimelines()))) {
+            return Optional.empty();
+        }
+        return cluster.filter(running -> !tip.isBefore(running.first()));
+    }
+
+    private List<Timeline> ownTimelines() {
+        return archive.timelines().stream()
+                .filter(each -> cluster.isEmpty() || !cluster.get().last().isBefore(each))
+                .toList();
+    }
+
+    /** The files of a repository that was copied may have new times, but its backups keep theirs. */
+    private Instant begunBy(Timeline timeline) {
+        return Stream.concat(Stream.of(archive.begunBy(timeline)), startsOfBackups(timeline))
+                .min(Comparator.naturalOrder())
+                .orElseThrow();
+    }
+
+    private Stream<Instant> startsOfBackups(Timeline timeline) {
+        return database.backups().stream()
+                .filter(backup -> backup.timeline().equals(timeline))
+                .map(Backup::start);
+    }
+
+    private Instant lastArchived(Timeline timeline) {
+        return archive.lastRun(timeline).lastArchived();
+    }
+}

@@ -1,0 +1,152 @@
+package org.pgregent.operations.backup;
+
+import com.fasterxml.jackson.core.JsonProcessingException;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.Programs;
+
+/** A backup that is restored and runs in the state directory, beside the cluster. Its methods block. */
+record RestoredCopy(PgConfigFiles files, Programs programs, String name, int port) {
+
+    Path directory() {
+        return BackupSettings.directory(files.config()).resolve(name);
+    }
+
+    RecoveryServer server() throws InterruptedException {
+        return new RecoveryServer(
+                List.of(), ownPrograms(), data(), BackupSettings.directory(files.config()), port, files.values());
+    }
+
+    private Programs ownPrograms() throws InterruptedException {
+        try {
+            return programsOf(PgVersions.ofDataDirectory(data()));
+        } catch (PostgresException noCopyOrUninstalled) {
+            // Any version's pg_ctl stops a server.
+            return programs;
+        }
+    }
+
+    /** A backup from before a major upgrade needs the former version. */
+    Programs programsOf(int version) throws PostgresException, InterruptedException {
+        return programs.ofVersion(version, files.config().directories().binDirTemplate());
+    }
+
+    boolean isOfAnotherVersion() throws PostgresException, InterruptedException {
+        return programs.versionMismatch(data()).isPresent();
+    }
+
+    Path data() {
+        return directory().resolve("data");
+    }
+
+    /** Returns the options with which a client program of the agent's user connects. */
+    List<String> connection() {
+        return List.of(
+                "-h",
+                BackupSettings.directory(files.config()).toString(),
+                "-p",
+                Integer.toString(port),
+                "-U",
+                files.config().authentication().superuser().username());
+    }
+
+    /** This file has the {@link RestoredContent}. Without it, the copy is unfinished or is being deleted. */
+    Path contentFile() {
+        return directory().resolve("target");
+    }
+
+    boolean isComplete() {
+        return Files.exists(contentFile());
+    }
+
+    RestoredContent content() throws PostgresException, IOException {
+        if (!isComplete()) {
+            throw new PostgresException(
+                    "it has no restored copy: add --to TIME, or name the node that has one with --member");
+        }
+        try {
+            return BackupJson.parse(Files.readString(contentFile()), RestoredContent.class);
+        } catch (JsonProcessingException e) {
+            throw new PostgresException(
+                    "another version of pgregent has made the copy, so its last commit is unknown: "
+                            + "remove it with 'regentctl restore --discard'",
+                    e);
+        }
+    }
+
+    /** This file has the ID of the repository from which the copy was restored. */
+    private Path sourceFile() {
+        return directory().resolve("source");
+    }
+
+    boolean isFrom(BackupSettings repository) throws IOException {
+        return Files.exists(sourceFile()) && Files.readString(sourceFile()).equals(repository.id());
+    }
+
+    Optional<String> lackOfRoom(long bytes) throws IOException {
+        return DiskSpace.lackOfRoom(directory(), bytes);
+    }
+
+    /** Leaves a stopped copy. If it does not have what the plan requires, it is removed. */
+    void restore(Repository repository, RestorePlan plan, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        discard();
+        requireRoom(plan.base().bytes());
+        try {
+            RestoredContent content =
+                    plan.judge(restoreFiles(repository, plan, progress).toRequestedTime());
+            // The next start is without the options of the recovery, which would show in the operator's sessions.
+            server().stop("fast");
+            AtomicFiles.write(sourceFile(), repository.settings().id(), AtomicFiles.PRIVATE_FILE);
+            AtomicFiles.write(contentFile(), BackupJson.text(content), AtomicFiles.PRIVATE_FILE);
+        } catch (PostgresException | IOException | InterruptedException e) {
+            discard();
+            throw e;
+        }
+    }
+
+    /** Copies the plan's backup, and returns the recovery that must follow. */
+    ArchiveRecovery restoreFiles(Repository repository, RestorePlan plan, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        AtomicFiles.createPrivateDirectory(directory());
+        server().restoreFiles(repository, plan.base(), progress);
+        progress.accept("Replaying WAL");
+        return new ArchiveRecovery(server(), plan);
+    }
+
+    void requireRoom(long bytes) throws IOException, PostgresException {
+        Optional<String> lack = lackOfRoom(bytes);
+        if (lack.isPresent()) {
+            throw new PostgresException(lack.get() + ": free some space, or choose another node with --member");
+        }
+    }
+
+    void discard() throws PostgresException, InterruptedException {
+        server().stop("immediate");
+        if (Files.exists(directory())) {
+            data().resolve("pg_tblspc").toFile().setWritable(true);
+            // That file goes first, so that a half-deleted copy does not count as complete. Links are not followed.
+            Commands.runChildless(
+                            List.of(
+                                    "rm",
+                                    "-rf",
+                                    "--",
+                                    contentFile().toString(),
+                                    directory().toString()),
+                            Deadline.in(Repository.UNLIMITED))
+                    .orThrow();
+        }
+    }
+}

@@ -1,0 +1,2 @@
+/** The WAL archive, and backups with pgBackRest. None of this runs in the HA loop. */
+package org.pgregent.operations.backup;

@@ -1,0 +1,333 @@
+package org.pgregent.operations.generation;
+
+import java.io.BufferedInputStream;
+import java.io.BufferedOutputStream;
+import java.io.ByteArrayInputStream;
+import java.io.ByteArrayOutputStream;
+import java.io.DataInputStream;
+import java.io.DataOutputStream;
+import java.io.IOException;
+import java.io.OutputStream;
+import java.io.RandomAccessFile;
+import java.nio.channels.Channels;
+import java.nio.file.FileSystemException;
+import java.nio.file.Files;
+import java.nio.file.OpenOption;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Base64;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.zip.Deflater;
+import java.util.zip.DeflaterOutputStream;
+import java.util.zip.InflaterInputStream;
+import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.pg.process.ControlData;
+
+/**
+ * The files of a stopped data directory, which other members fetch in compressed pieces. The receiver trusts no name in it, and
+ * creates symbolic links only to places of its own choice.
+ */
+record Manifest(Path root, List<Entry> entries) {
+    private static final int BLOCK = 64 << 10;
+    private static final int PIECE_COMPRESSED = 512 << 10;
+    private static final int PIECE_PLAIN = 64 << 20;
+    private static final Pattern NAME = Pattern.compile("\\w[\\w.-]*+(/\\w[\\w.-]*+){0,9}");
+    private static final Pattern RELATION =
+            Pattern.compile("(base|pg_tblspc/\\d+/PG_\\w+)/\\d+/\\d+(_fsm|_vm)?(\\.\\d+)?");
+
+    enum Type {
+        DIRECTORY,
+        TABLESPACE,
+        FILE,
+        /** A file that pg_upgrade has left unchanged, so the receiver links its own. */
+        LINK,
+        /** A file with the content of an earlier one. */
+        COPY
+    }
+
+    record Entry(Type type, String name, long size, String formerName) {}
+
+    /** Returns one piece, given the fields {@code entry} and {@code offset} of the piece before it. */
+    interface Source {
+        Map<String, Object> read(int entry, long offset) throws PostgresException, IOException, InterruptedException;
+    }
+
+    /** Lists the files of the database, without the node's own. Of the WAL, only the last checkpoint is needed.
+     *
+     * @param shared the files that the receivers have too
+     */
+    static Manifest of(Path root, ControlData.Listing control, Map<Identity, String> shared)
+            throws IOException, PostgresException {
+        Control last = control.control();
+        long lsn = last.checkpoint().bytes();
+        List<String> needed = List.of(
+                "pg_wal/" + control.segmentOf(last.timeline(), lsn),
+                "pg_wal/" + control.segmentOf(last.timeline(), lsn + Control.CHECKPOINT_BYTES_MAX));
+        List<Entry> entries = new ArrayList<>();
+        walk(root, (name, file) -> {
+            if (file.isDirectory()) {
+                entries.add(new Entry(
+                        name.startsWith(NewData.TABLESPACES) && Files.isSymbolicLink(root.resolve(name))
+                                ? Type.TABLESPACE
+                                : Type.DIRECTORY,
+                        name,
+                        0,
+                        ""));
+            } else if (!name.startsWith("pg_wal/") || name.contains(".history") || needed.contains(name)) {
+                String former = shared.getOrDefault(new Identity(file), "");
+                entries.add(new Entry(former.isEmpty() ? Type.FILE : Type.LINK, name, file.size(), former));
+            }
+        });
+        entries.removeIf(entry -> entry.name().startsWith("pg_replslot/")
+                || !NAME.matcher(entry.name()).matches());
+        return new Manifest(root, entries);
+    }
+
+    /** A standby has only the initial fork of an unlogged relation. */
+    Manifest withoutUnloggedData() {
+        Set<String> unlogged = entries.stream()
+                .map(Entry::name)
+                .filter(name -> name.endsWith("_init"))
+                .collect(Collectors.toSet());
+        return unlogged.isEmpty()
+                ? this
+                : new Manifest(
+                        root,
+                        entries.stream()
+                                .filter(entry -> !isRelation(entry.name())
+                                        || !unlogged.contains(
+                                                entry.name().replaceFirst("(_fsm|_vm)?(\\.\\d+)?$", "_init")))
+                                .toList());
+    }
+
+    /** After an upgrade, most catalogs are the same in all databases, and clients wait while they are sent. */
+    Manifest withoutDuplicates() throws IOException {
+        Map<List<Object>, String> latest = new HashMap<>();
+        List<Entry> shorter = new ArrayList<>();
+        for (Entry entry : entries) {
+            Path file = root.resolve(entry.name());
+            String like = entry.type() == Type.FILE && entry.size() > 0 && isRelation(entry.name())
+                    ? latest.put(List.of(file.getFileName(), entry.size()), entry.name())
+                    : null;
+            shorter.add(
+                    like != null && Files.mismatch(file, root.resolve(like)) < 0
+                            ? new Entry(Type.COPY, entry.name(), entry.size(), like)
+                            : entry);
+        }
+        return new Manifest(root, shorter);
+    }
+
+    /** Visits the database's files by their relative names, each directory before its content. */
+    private static void walk(Path root, BiConsumer<String, BasicFileAttributes> visitor)
+            throws IOException, PostgresException {
+        Deque<Path> left = NewData.list(root).stream()
+                .filter(top -> Installation.OF_THE_DATABASE
+                        .matcher(top.getFileName().toString())
+                        .matches())
+                .collect(Collectors.toCollection(ArrayDeque::new));
+        while (!left.isEmpty()) {
+            Path file = left.remove();
+            BasicFileAttributes attributes = Files.readAttributes(file, BasicFileAttributes.class);
+            visitor.accept(root.relativize(file).toString(), attributes);
+            if (attributes.isDirectory()) {
+                left.addAll(
+                        file.getParent().endsWith(NewData.TABLESPACES)
+                                ? NewData.ownPart(root, file)
+                                : NewData.list(file));
+            }
+        }
+    }
+
+    private static boolean isRelation(String name) {
+        return RELATION.matcher(name).matches();
+    }
+
+    /** Gives the files to the new data on this node. On the same file system that needs no space. */
+    void linkInto(NewData data) throws PostgresException, IOException, InterruptedException {
+        for (Entry entry : entries) {
+            Path from = root.resolve(entry.name());
+            Path to = data.directory().resolve(entry.name());
+            if (entry.type() != Type.FILE) {
+                data.createDirectory(entry.name(), entry.type() == Type.TABLESPACE);
+                continue;
+            }
+            try {
+                Files.createLink(to, from);
+            } catch (FileSystemException otherFileSystem) {
+                copy(from, to);
+            }
+        }
+    }
+
+    private static void copy(Path from, Path to) throws IOException, PostgresException {
+        requireRoom(to, Files.size(from));
+        Files.copy(from, to);
+    }
+
+    Map<String, Object> read(int first, long start) throws IOException {
+        ByteArrayOutputStream piece = new ByteArrayOutputStream();
+        Deflater deflater = new Deflater(Deflater.BEST_SPEED);
+        byte[] block = new byte[BLOCK];
+        int index = first;
+        long offset = start;
+        try (DataOutputStream out = new DataOutputStream(
+                new BufferedOutputStream(new DeflaterOutputStream(piece, deflater, BLOCK), BLOCK))) {
+            while (index < entries.size() && piece.size() < PIECE_COMPRESSED && out.size() < PIECE_PLAIN) {
+                Entry entry = entries.get(index);
+                int length = entry.type() == Type.FILE ? (int) Math.min(BLOCK, entry.size() - offset) : 0;
+                if (length > 0) {
+                    try (RandomAccessFile file =
+                            new RandomAccessFile(root.resolve(entry.name()).toFile(), "r")) {
+                        file.seek(offset);
+                        file.readFully(block, 0, length);
+                    }
+                }
+                out.writeBoolean(true);
+                out.writeUTF(entry.type().name());
+                out.writeUTF(entry.name());
+                out.writeUTF(entry.formerName());
+                out.writeLong(entry.size());
+                out.writeLong(offset);
+                out.writeInt(length);
+                out.write(block, 0, length);
+                offset = length > 0 && offset + length < entry.size() ? offset + length : 0;
+                index += offset == 0 ? 1 : 0;
+            }
+            out.writeBoolean(false);
+        } finally {
+            deflater.end();
+        }
+        return Map.of(
+                "piece",
+                Base64.getEncoder().encodeToString(piece.toByteArray()),
+                "entry",
+                index,
+                "offset",
+                offset,
+                "entries",
+                entries.size());
+    }
+
+    /** Fills the empty new data. */
+    static void fetch(Source source, NewData data, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        Set<OpenOption> append = Set.of(StandardOpenOption.WRITE, StandardOpenOption.APPEND);
+        Set<OpenOption> create = Set.of(StandardOpenOption.WRITE, StandardOpenOption.CREATE_NEW);
+        var mode = PosixFilePermissions.asFileAttribute(AtomicFiles.modeIn(data.directory()));
+        byte[] block = new byte[BLOCK];
+        long bytes = 0;
+        // Only the file that was created last is continued, so that nothing is appended to a link to the former data.
+        String open = "";
+        for (Map<String, Object> answer = Map.of("entry", 0, "offset", 0, "entries", 1);
+                number(answer, "entry") < number(answer, "entries"); ) {
+            answer = source.read((int) number(answer, "entry"), number(answer, "offset"));
+            requireRoom(data.directory(), 0);
+            try (DataInputStream in = new DataInputStream(new BufferedInputStream(
+                    new InflaterInputStream(
+                            new ByteArrayInputStream(Base64.getDecoder().decode(String.valueOf(answer.get("piece"))))),
+                    BLOCK))) {
+                while (in.readBoolean()) {
+                    Entry entry = readEntry(in);
+                    boolean continues = in.readLong() > 0 && entry.name().equals(open);
+                    int length = in.readInt();
+                    in.readFully(block, 0, length);
+                    Path file = data.directory().resolve(entry.name());
+                    switch (entry.type()) {
+                        case DIRECTORY, TABLESPACE ->
+                            data.createDirectory(entry.name(), entry.type() == Type.TABLESPACE);
+                        case LINK -> link(entry, data);
+                        case COPY -> copy(data.directory().resolve(entry.formerName()), file);
+                        case FILE -> {
+                            if (!continues && entry.size() > PIECE_COMPRESSED) {
+                                requireRoom(file, entry.size());
+                            }
+                            try (OutputStream out = Channels.newOutputStream(
+                                    Files.newByteChannel(file, continues ? append : create, mode))) {
+                                out.write(block, 0, length);
+                            }
+                            open = entry.name();
+                        }
+                    }
+                    bytes += length;
+                }
+            }
+            progress.accept("fetching the new data" + (bytes >> 28 == 0 ? "" : ": " + (bytes >> 28 << 8) + " MB"));
+        }
+    }
+
+    private static Entry readEntry(DataInputStream in) throws IOException, PostgresException {
+        Type type = Type.valueOf(in.readUTF());
+        String name = in.readUTF();
+        String former = in.readUTF();
+        Entry entry = new Entry(type, name, in.readLong(), former);
+        boolean valid = NAME.matcher(name).matches()
+                && Installation.OF_THE_DATABASE.matcher(name.split("/", 2)[0]).matches()
+                && switch (entry.type()) {
+                    case TABLESPACE -> name.matches("pg_tblspc/\\d+");
+                    case LINK, COPY -> isRelation(name) && isRelation(former);
+                    case DIRECTORY, FILE ->
+                        !name.startsWith("pg_tblspc/") || name.matches("pg_tblspc/\\d+(/PG_\\d+_\\d+(/.*)?)?");
+                };
+        if (!valid) {
+            throw new PostgresException("the manifest names a file outside the database");
+        }
+        return entry;
+    }
+
+    /** The maps of free space and of visibility are created on demand, so a correct standby may lack them. */
+    private static void link(Entry entry, NewData data) throws IOException {
+        Path former = data.live().resolve(entry.formerName());
+        if (!former.getFileName().toString().contains("_") || Files.exists(former)) {
+            Files.createLink(data.directory().resolve(entry.name()), former);
+        }
+    }
+
+    static long number(Map<String, ?> fields, String name) throws PostgresException {
+        if (fields.get(name) instanceof Number number && number.longValue() >= 0) {
+            return number.longValue();
+        }
+        throw new PostgresException("the field '" + name + "' is missing or invalid");
+    }
+
+    private static void requireRoom(Path file, long bytes) throws IOException, PostgresException {
+        Optional<String> lack = DiskSpace.lackOfRoom(file, bytes);
+        if (lack.isPresent()) {
+            throw new PostgresException(lack.get());
+        }
+    }
+
+    /** Identifies the content of a file, under any of its names. */
+    record Identity(Object inode, long size, FileTime modified) {
+        Identity(BasicFileAttributes file) {
+            this(file.fileKey(), file.size(), file.lastModifiedTime());
+        }
+    }
+
+    /** Lists the relations of a stopped server. */
+    static Map<Identity, String> relations(Path dataDir) throws IOException, PostgresException {
+        Map<Identity, String> found = new HashMap<>();
+        walk(dataDir, (name, file) -> {
+            if (isRelation(name) && file.size() > 0) {
+                found.put(new Identity(file), name);
+            }
+        });
+        return found;
+    }
+}

@@ -1,0 +1,185 @@
+package org.pgregent.operations.generation;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.pg.config.RecoveryFiles;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.Programs;
+
+/**
+ * The next generation's data on this node. Each directory that the server uses, for data, WAL or a tablespace, has its
+ * counterpart beside it, so that {@link Installation} needs only renames. The methods block.
+ *
+ * @param live the data directory, with symbolic links resolved
+ */
+record NewData(Path live) {
+    static final String SUFFIX = ".regent-next";
+    static final Duration UNLIMITED = Duration.ofDays(30);
+    static final String WAL = "pg_wal";
+    static final String TABLESPACES = "pg_tblspc";
+
+    static NewData beside(Path dataDir) throws IOException {
+        // The directory is missing in the middle of an installation.
+        return new NewData(
+                Files.exists(dataDir)
+                        ? dataDir.toRealPath()
+                        : Files.isSymbolicLink(dataDir) ? target(dataDir) : dataDir);
+    }
+
+    static Path target(Path link) throws IOException {
+        return Files.exists(link)
+                ? link.toRealPath()
+                : link.resolveSibling(Files.readSymbolicLink(link)).normalize();
+    }
+
+    static Path sibling(Path directory, String suffix) {
+        return directory.resolveSibling(directory.getFileName() + suffix);
+    }
+
+    Path directory() {
+        return sibling(live, SUFFIX);
+    }
+
+    /** Returns the entries of a directory, in order, or none if it does not exist. */
+    static List<Path> list(Path directory) throws IOException {
+        if (!Files.isDirectory(directory)) {
+            return List.of();
+        }
+        try (Stream<Path> entries = Files.list(directory)) {
+            return entries.sorted().toList();
+        }
+    }
+
+    /** Returns the symbolic links to the WAL directory and the tablespaces. */
+    static List<Path> links(Path dataDir) throws IOException {
+        return Stream.concat(Stream.of(dataDir.resolve(WAL)), list(dataDir.resolve(TABLESPACES)).stream())
+                .filter(Files::isSymbolicLink)
+                .toList();
+    }
+
+    /** Returns a data directory's own part of a tablespace, which other versions may share. */
+    static List<Path> ownPart(Path dataDir, Path tablespace) throws IOException, PostgresException {
+        String prefix =
+                Files.exists(dataDir.resolve("PG_VERSION")) ? "PG_" + PgVersions.ofDataDirectory(dataDir) + "_" : "PG_";
+        return list(tablespace).stream()
+                .filter(part -> part.getFileName().toString().startsWith(prefix))
+                .toList();
+    }
+
+    /** Returns why the directories could not be exchanged, each with its remedy. */
+    List<String> obstacles() throws IOException {
+        List<Path> directories = new ArrayList<>(List.of(live));
+        for (Path link : links(live)) {
+            directories.add(target(link));
+        }
+        List<String> obstacles = new ArrayList<>();
+        for (Path directory : directories) {
+            if (DiskSpace.isMountPoint(directory)
+                    || DiskSpace.of(directory).device()
+                            != DiskSpace.of(directory.getParent()).device()) {
+                obstacles.add(directory + " is a mount point, so it cannot be renamed: use a subdirectory of it");
+            } else if (!Files.isWritable(directory.getParent())) {
+                obstacles.add("the new data must be prepared beside " + directory + ": make " + directory.getParent()
+                        + " writable for the agent's user");
+            } else if (directory.getParent().startsWith(live)) {
+                obstacles.add(directory + " is a tablespace or WAL directory inside the data directory: move it out");
+            }
+        }
+        list(live).stream()
+                .filter(own -> Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS) && !Files.isWritable(own))
+                .forEach(own ->
+                        obstacles.add(own + " cannot be moved to the new data: make it writable for the agent's user"));
+        return obstacles;
+    }
+
+    /** Creates the empty directory, with the permissions of the present one. */
+    void create() throws PostgresException, IOException, InterruptedException {
+        List<String> obstacles = obstacles();
+        if (!obstacles.isEmpty()) {
+            throw new PostgresException(String.join("; ", obstacles));
+        }
+        remove();
+        AtomicFiles.createPrivateDirectory(directory());
+        if (Files.exists(live)) {
+            Files.setPosixFilePermissions(directory(), Files.getPosixFilePermissions(live));
+        }
+    }
+
+    /** Creates a directory of the new data where this node has its counterpart. A tablespace that was dropped since goes beside the data directory. */
+    void createDirectory(String name, boolean tablespace) throws PostgresException, IOException, InterruptedException {
+        Path own = directory().resolve(name);
+        boolean linked = (tablespace || name.equals(WAL)) && Files.isSymbolicLink(live.resolve(name));
+        if (linked || tablespace) {
+            Path place = sibling(
+                    linked ? target(live.resolve(name)) : sibling(live, ".tablespace-" + own.getFileName()), SUFFIX);
+            Files.createSymbolicLink(own, place);
+            delete(place);
+            own = place;
+        }
+        Files.createDirectory(own, PosixFilePermissions.asFileAttribute(Files.getPosixFilePermissions(directory())));
+    }
+
+    /** Makes the data durable, and a standby unless the agent starts it as something else. */
+    Generation complete(long change, Programs programs) throws PostgresException, IOException, InterruptedException {
+        Control control = new ControlData(programs, directory()).read(Deadline.in(UNLIMITED));
+        if (!control.state().equals("shut down")) {
+            throw new PostgresException("the new data is in the state '" + control.state() + "'");
+        }
+        Generation generation = Generation.of(change, PgVersions.ofDataDirectory(directory()), control);
+        RecoveryFiles.signal(directory(), true);
+        GenerationFile.write(directory(), generation);
+        run(Stream.concat(Stream.of("sync", "-f", directory()), links(directory()).stream())
+                .toArray());
+        return generation;
+    }
+
+    boolean isLaterVersion() throws PostgresException {
+        return Stream.of(live, directory())
+                        .allMatch(each -> each.resolve("PG_VERSION").toFile().length() > 0)
+                && PgVersions.ofDataDirectory(live) < PgVersions.ofDataDirectory(directory());
+    }
+
+    void remove() throws PostgresException, IOException, InterruptedException {
+        for (Path link : links(directory())) {
+            if (target(link).toString().endsWith(SUFFIX)) {
+                delete(target(link));
+            } else if (isLaterVersion()) {
+                // An interrupted pg_upgrade has its files in the tablespace itself.
+                for (Path part : ownPart(directory(), target(link))) {
+                    delete(part);
+                }
+                delete(sibling(target(link), SUFFIX));
+            }
+        }
+        delete(directory());
+    }
+
+    /** Links are not followed. */
+    static void delete(Path path) throws PostgresException, InterruptedException {
+        if (!path.toFile().delete() && Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
+            run("rm", "-rf", "--", path);
+        }
+    }
+
+    static List<String> run(Object... command) throws PostgresException, InterruptedException {
+        return Commands.runChildless(Stream.of(command).map(String::valueOf).toList(), Deadline.in(UNLIMITED))
+                .orThrow()
+                .lines();
+    }
+}

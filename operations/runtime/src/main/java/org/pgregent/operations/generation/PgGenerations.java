@@ -1,0 +1,320 @@
+package org.pgregent.operations.generation;
+
+import com.fasterxml.jackson.databind.ObjectMapper;
+import java.io.IOException;
+import java.nio.channels.ClosedByInterruptException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.GenerationView.State;
+import org.pgregent.core.model.GenerationView.Step;
+import org.pgregent.core.model.GenerationView.Work;
+import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.core.port.Generations;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.operations.backup.Backups;
+import org.pgregent.operations.backup.Job;
+import org.pgregent.operations.backup.Observation;
+import org.pgregent.pg.ServerParts;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.GenerationFile;
+import org.pgregent.pg.process.PgVersions;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
+
+/** Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after it. Thread-safe. */
+public final class PgGenerations implements Generations, AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
+    private static final ObjectMapper JSON = new ObjectMapper();
+    private static final Duration RETRY_DELAY = Duration.ofSeconds(2);
+
+    /** An error goes into the member key. */
+    private static final int TEXT_MAX = 1000;
+
+    private final PgConfig config;
+    private final Path file;
+    private final GenerationSteps steps;
+    private final Consumer<Optional<Generation>> beforeClone;
+    private final Runnable waker;
+    private final ExecutorService thread = Executors.newSingleThreadExecutor(body -> {
+        Thread own = new Thread(body, "generation");
+        own.setDaemon(true);
+        return own;
+    });
+
+    private final Object trialLock = new Object();
+    private final Job check = new Job();
+    private final Job removal = new Job();
+    private final Job analyze = new Job();
+    private volatile Map<String, Object> checked = Map.of();
+    private volatile Optional<Observation> seen = Optional.empty();
+    private Optional<String> analyzedOn = Optional.empty();
+    private Future<?> running = CompletableFuture.completedFuture(null);
+    private long begun;
+    private volatile Optional<Work> work = Optional.empty();
+    private volatile Optional<Generation> own = Optional.empty();
+
+    public PgGenerations(ServerParts server, Backups backups, Backups.Members members, Runnable waker)
+            throws IOException {
+        this.config = server.files().config();
+        this.file = config.directories().stateDir().resolve(GenerationFile.WORK);
+        this.steps = new GenerationSteps(new Upgrade(server), server.replaced(), backups.restores(), members);
+        this.beforeClone = server.cloned()::set;
+        this.waker = waker;
+        if (Files.exists(file)) {
+            work = GenerationView.of(JSON.readValue(file.toFile(), Map.class))
+                    .work()
+                    .map(last -> last.state() == State.RUNNING
+                            ? changed(last, State.FAILED, "its agent was restarted")
+                            : last);
+        }
+    }
+
+    @Override
+    public GenerationView observe() {
+        // The work is read first, so that the directory shows the effect of a step that is seen to have ended.
+        Optional<Work> last = work;
+        try {
+            own = GenerationFile.read(config.dataDir());
+        } catch (IOException e) {
+            LOG.debug("Cannot read the data directory's generation, so the last known one counts", e);
+        }
+        return new GenerationView(own, last);
+    }
+
+    @Override
+    public synchronized void begin(Step step, long change, ClusterView cluster) {
+        Optional<Work> failed = work.filter(last -> last.is(step, State.FAILED));
+        boolean usesDataDirectory =
+                switch (step) {
+                    case INSTALL, SET_ASIDE -> true;
+                    case CONVERT -> cluster.change().names(Field.SOURCE, config.name());
+                    case UNDO -> work.filter(Work::usesDataDirectory).isPresent();
+                    case PREPARE, HOLD, RECORD -> false;
+                };
+        Work next = new Work(
+                change,
+                step,
+                State.RUNNING,
+                work.flatMap(Work::data).filter(any -> step != Step.UNDO),
+                usesDataDirectory,
+                failed.map(Work::text).orElse(""));
+        long number = ++begun;
+        running.cancel(true);
+        work = Optional.of(next);
+        running = thread.submit(() -> run(number, next, cluster, failed.isPresent() ? RETRY_DELAY : Duration.ZERO));
+    }
+
+    private void run(long number, Work next, ClusterView cluster, Duration delay) {
+        try {
+            Thread.sleep(delay.toMillis());
+            // A full disk must not prevent the step that frees it. The record of the step before also leads to this
+            // one.
+            if (next.step() != Step.UNDO) {
+                save(Optional.of(next));
+            }
+            Optional<Generation> data =
+                    steps.run(next, cluster, text -> publish(number, Optional.of(changed(next, State.RUNNING, text))));
+            Optional<Work> done = Optional.of(new Work(
+                            next.change(), next.step(), State.DONE, data.or(next::data), next.usesDataDirectory(), ""))
+                    .filter(any -> !next.step().isLast());
+            save(done);
+            publish(number, done);
+        } catch (InterruptedException | ClosedByInterruptException canceled) {
+            LOG.info("The step {} of the restore or upgrade was canceled", next.step());
+        } catch (PostgresException | IOException | RuntimeException | OutOfMemoryError e) {
+            String why = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
+            LOG.atLevel(why.equals(next.text()) ? Level.DEBUG : Level.WARN)
+                    .log("The step {} of the restore or upgrade has failed: {}", next.step(), why);
+            publish(number, Optional.of(changed(next, State.FAILED, why)));
+        }
+    }
+
+    private static Work changed(Work last, State state, String text) {
+        return new Work(
+                last.change(),
+                last.step(),
+                state,
+                last.data(),
+                last.usesDataDirectory(),
+                text.substring(0, Math.min(text.length(), TEXT_MAX)));
+    }
+
+    private synchronized void publish(long number, Optional<Work> now) {
+        if (number == begun && !now.equals(work)) {
+            work = now;
+            waker.run();
+        }
+    }
+
+    private void save(Optional<Work> now) throws IOException {
+        if (now.isPresent()) {
+            AtomicFiles.write(
+                    file,
+                    JSON.writeValueAsBytes(new GenerationView(Optional.empty(), now).fields()),
+                    AtomicFiles.PRIVATE_FILE);
+        } else if (Files.deleteIfExists(file)) {
+            AtomicFiles.sync(file.getParent());
+        }
+    }
+
+    @Override
+    public void beforeClone(Optional<Generation> generation) {
+        beforeClone.accept(generation);
+    }
+
+    /** Passes on what an HA cycle has seen. Only the HA loop's thread may call this; it does not block. */
+    public void update(Observation now) {
+        if (seen.isEmpty()) {
+            removeInterruptedChecks();
+        }
+        seen = Optional.of(now);
+        Path marker = config.dataDir().resolve(Upgrade.NEEDS_ANALYZE);
+        if (own.isEmpty()
+                || !now.isPrimary()
+                || now.cluster().change().isUnderWay()
+                || now.postgres().sync().clientsHeld()
+                || analyzedOn.equals(now.postgres().postmasterId())) {
+            return;
+        }
+        analyzedOn = now.postgres().postmasterId();
+        try {
+            if (Files.exists(marker)) {
+                analyze.start("collection of statistics", progress -> {
+                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
+                    // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
+                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
+                    Files.deleteIfExists(marker);
+                    return "The statistics of the upgraded database are complete.";
+                });
+            }
+        } catch (PostgresException e) {
+            LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
+        }
+    }
+
+    /** A killed agent leaves the data directories of its checks, a dump of the schema, and perhaps their servers. */
+    private void removeInterruptedChecks() {
+        WayBack wayBack = new WayBack(steps.upgrade);
+        if (Files.notExists(UpgradeCheck.work(steps.upgrade)) && Files.notExists(wayBack.work())) {
+            return;
+        }
+        try {
+            removal.start("removal of an interrupted check", progress -> {
+                synchronized (trialLock) {
+                    UpgradeCheck.clear(steps.upgrade);
+                    wayBack.clear();
+                }
+                return "The files of the interrupted check are removed.";
+            });
+        } catch (PostgresException e) {
+            LOG.warn("The files of an interrupted check stay until the next one: {}", e.getMessage());
+        }
+    }
+
+    /** Describes this node's stopped data as the given generation. Blocks. */
+    public Generation describeOwnData(long id) throws PostgresException, InterruptedException {
+        Optional<String> mismatch = steps.upgrade.programs.versionMismatch(config.dataDir());
+        if (mismatch.isPresent()) {
+            throw new PostgresException(mismatch.get() + ": correct postgresql.bin_dir on this node");
+        }
+        return Generation.of(
+                id,
+                PgVersions.ofDataDirectory(config.dataDir()),
+                new ControlData(steps.upgrade.programs, config.dataDir()).read(Deadline.in(Duration.ofSeconds(30))));
+    }
+
+    /** Returns what would keep this held standby's version from running as the primary. Blocks. */
+    public List<String> obstaclesToTheWayBack(PostgresSettings settings)
+            throws PostgresException, IOException, InterruptedException {
+        synchronized (trialLock) {
+            return new WayBack(steps.upgrade).obstacles(settings);
+        }
+    }
+
+    /** Returns the directories that restores and upgrades have set aside. */
+    public List<Path> formerData() throws IOException {
+        return steps.installation().formerData();
+    }
+
+    /** Carries out the request of an authenticated caller that concerns only this node. Blocks. */
+    public Map<String, Object> handle(Map<String, ?> request)
+            throws PostgresException, IOException, InterruptedException {
+        switch (String.valueOf(request.get("action"))) {
+            case "read" -> {
+                Optional<Manifest> manifest = steps.offered();
+                if (manifest.isEmpty()
+                        || observe().workFor(Manifest.number(request, "change")).isEmpty()) {
+                    throw new PostgresException(config.name() + " no longer offers the new data");
+                }
+                return manifest.get().read((int) Manifest.number(request, "entry"), Manifest.number(request, "offset"));
+            }
+            case "check" -> {
+                int version = (int) Manifest.number(request, "version");
+                Observation now = seen.orElseThrow(() -> new PostgresException("its agent has just started"));
+                return check.start("check for version " + version, progress -> {
+                    synchronized (trialLock) {
+                        checked = new UpgradeCheck(
+                                        steps.upgrade, now, version, Boolean.TRUE.equals(request.get("trust_schema")))
+                                .run(progress);
+                    }
+                    return "The check for version " + version + " has ended.";
+                });
+            }
+            case "checked" -> {
+                return Map.of("job", check.toJson(), "result", checked);
+            }
+            case "discard-former" -> {
+                for (Path directory : formerData()) {
+                    LOG.warn("Deleting {} on request", directory);
+                    NewData.delete(directory);
+                }
+            }
+            case "inspect" -> {}
+            default ->
+                throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
+        }
+        return Map.of(
+                "obstacles",
+                steps.data().obstacles(),
+                "former",
+                formerData().stream().map(PgGenerations::describe).toList());
+    }
+
+    /** Cancels the running step. The next agent repeats or undoes it. */
+    @Override
+    public void close() {
+        thread.shutdownNow();
+        check.cancel();
+        removal.cancel();
+        analyze.cancel();
+    }
+
+    private static String describe(Path former) {
+        boolean waits = Stream.ofNullable(
+                        former.resolve("pg_wal/archive_status").toFile().list())
+                .flatMap(Stream::of)
+                .anyMatch(name -> name.matches("\\w{24}\\.ready"));
+        return former
+                + (Files.notExists(former.resolve("global/pg_control"))
+                        ? ""
+                        : waits ? " (a whole database, with WAL that is not archived)" : " (a whole database)");
+    }
+}

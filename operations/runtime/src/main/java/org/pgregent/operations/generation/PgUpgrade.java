@@ -1,0 +1,147 @@
+package org.pgregent.operations.generation;
+
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.Consumer;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
+import org.pgregent.operations.backup.RecoveryServer;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.ConfFile;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.OrphanProcesses;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+
+/**
+ * Runs initdb and pg_upgrade, for the upgrade and for its rehearsal. Their servers listen only in a private directory. The methods block.
+ *
+ * @param owner the superuser that initdb has created, as which pg_upgrade must connect
+ * @param carried the parameters that the new data must have from the start
+ */
+record PgUpgrade(
+        Programs former,
+        Programs next,
+        Path work,
+        String owner,
+        List<String> initdb,
+        Map<String, String> carried,
+        OrphanProcesses orphans) {
+    private static final Pattern DETAILS = Pattern.compile("/\\S*pg_upgrade_output\\.d/[\\w./]+\\.(txt|log)");
+
+    void initialize(Programs programs, Path directory, List<String> more)
+            throws PostgresException, IOException, InterruptedException {
+        AtomicFiles.createPrivateDirectory(work);
+        List<Object> command = new ArrayList<>(List.of(
+                programs.find("initdb"),
+                "-D",
+                directory,
+                "--username=" + owner,
+                "--auth-local=trust",
+                "--auth-host=reject",
+                "--no-sync"));
+        command.addAll(initdb);
+        command.addAll(more);
+        if (programs.version() < 18) {
+            command.remove("--no-data-checksums");
+        }
+        run(command, line -> {}).orThrow();
+        StringBuilder lines = new StringBuilder();
+        carried.forEach((name, value) -> ConfFile.appendLine(lines, name, value));
+        Files.writeString(directory.resolve("postgresql.conf"), lines, StandardOpenOption.APPEND);
+    }
+
+    /** @param formerOptions further parameters for the former server */
+    void convert(Path from, Path to, List<String> formerOptions, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        Path rules = work.resolve("hba");
+        AtomicFiles.write(rules, "local all all trust\n", AtomicFiles.PRIVATE_FILE);
+        // A subscription would write with transaction IDs that the new data assigns again.
+        List<String> options = new ArrayList<>(List.of(
+                "--hba_file=" + rules,
+                "--synchronous_standby_names=",
+                "--shared_buffers=128MB",
+                "--huge_pages=off",
+                "--ssl=off",
+                "--logging_collector=off",
+                "--log_destination=stderr",
+                "--max_logical_replication_workers=0",
+                "--jit=off"));
+        options.addAll(formerOptions);
+        Commands.Result result = run(
+                List.of(
+                        next.find("pg_upgrade"),
+                        "--link",
+                        "--no-sync",
+                        "--jobs=" + Math.min(8, Runtime.getRuntime().availableProcessors()),
+                        "--username=" + owner,
+                        "--socketdir=" + work,
+                        "--old-bindir=" + former.find("postgres").getParent(),
+                        "--new-bindir=" + next.find("postgres").getParent(),
+                        "--old-datadir=" + from,
+                        "--new-datadir=" + to,
+                        "--old-options=" + escaped(options),
+                        "--new-options=--jit=off"),
+                line -> Optional.of(line)
+                        .filter(step -> step.matches("(Creating dump of database|Restoring database|Linking user).*"))
+                        .ifPresent(step -> progress.accept("pg_upgrade: " + step.replaceFirst(" +ok$", ": done"))));
+        if (!result.isSuccess()) {
+            throw new PostgresException("pg_upgrade has failed: " + reason(result.lines(), to)
+                    + " (the new version's minor release should be as recent as the former's)");
+        }
+    }
+
+    /** pg_upgrade puts the options between double quotes for one shell, and pg_ctl passes them to another. */
+    private static String escaped(List<String> options) {
+        return BackupSettings.quoted(options).replaceAll("[\"$`\\\\]", "\\\\$0");
+    }
+
+    /** The files to which pg_upgrade refers are removed with the new data, so the message quotes them, without their statements. */
+    private static String reason(List<String> output, Path to) throws IOException {
+        String text = output.stream()
+                .filter(line -> !line.matches(
+                        ".* ok|-*|Performing.*|Failure, exiting|If pg_upgrade fails.*|new cluster before.*"))
+                .collect(Collectors.joining(" "));
+        Optional<Path> file = DETAILS.matcher(text)
+                .results()
+                .map(found -> Path.of(found.group()).normalize())
+                .filter(path -> path.startsWith(to) && Files.exists(path))
+                .reduce((first, last) -> last);
+        if (file.isPresent()) {
+            try (Stream<String> lines = Files.lines(file.get(), StandardCharsets.ISO_8859_1)) {
+                text = DETAILS.matcher(text).replaceAll("(quoted below)") + " "
+                        + lines.filter(line ->
+                                        file.get().toString().endsWith(".txt") || line.matches(".*(ERROR|FATAL): .*"))
+                                .limit(8)
+                                .collect(Collectors.joining("; "));
+            }
+        }
+        return text.replaceAll("\\s+", " ");
+    }
+
+    Commands.Result run(List<?> command, Consumer<String> onLine) throws PostgresException, InterruptedException {
+        Map<String, String> environment = new HashMap<>(Commands.C_LOCALE);
+        environment.put("PGOPTIONS", Connections.SESSION_OPTIONS + "0");
+        Commands.Result result = Commands.run(
+                Stream.of(List.of("env", "-C", work), RecoveryServer.BOUND, command)
+                        .flatMap(List::stream)
+                        .map(String::valueOf)
+                        .toList(),
+                orphans.marked(environment),
+                Deadline.in(NewData.UNLIMITED),
+                onLine);
+        return new Commands.Result(command.get(0).toString(), result.exitCode(), result.lines());
+    }
+}

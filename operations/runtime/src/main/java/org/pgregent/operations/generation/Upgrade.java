@@ -1,0 +1,251 @@
+package org.pgregent.operations.generation;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.sql.ResultSet;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.Consumer;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.PostgresView.Control;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.operations.backup.RecoveryServer;
+import org.pgregent.pg.ServerParts;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.Commands;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.OrphanProcesses;
+import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.Programs;
+import org.pgregent.pg.sql.Connections;
+import org.pgregent.pg.sql.LocalSql;
+import org.slf4j.LoggerFactory;
+
+/** This node's steps in a major upgrade. They block, and run one at a time. */
+public final class Upgrade {
+    /** Its presence in a data directory makes the primary collect the statistics that pg_upgrade does not transfer. */
+    static final String NEEDS_ANALYZE = "pgregent.analyze";
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(60);
+    private static final String FORMER_CONTROL = "pg_control.former";
+    private static final String HIDDEN_SLOTS = "pg_replslot.hidden";
+
+    /** pg_control records most of these, and a standby does not start with less. */
+    private static final String CARRIED = """
+            SELECT name || '=' || setting FROM pg_settings WHERE name IN ('wal_level', 'wal_log_hints', 'track_commit_timestamp', 'max_connections',
+              'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots',
+              'shared_preload_libraries', 'dynamic_library_path')
+              OR name IN ('max_active_replication_origins', 'output_plugin_libraries', 'extension_control_path') AND source <> 'default'""";
+
+    final PgConfigFiles files;
+    final Programs programs;
+    final Connections connections;
+    private final LocalSql sql;
+    private final OrphanProcesses orphans;
+    private Optional<PgUpgrade> prepared = Optional.empty();
+
+    Upgrade(ServerParts server) {
+        this.files = server.files();
+        this.programs = server.programs();
+        this.sql = server.sql();
+        this.connections = server.connections();
+        this.orphans = server.orphans();
+    }
+
+    Programs programsOf(int version) throws PostgresException, InterruptedException {
+        return programs.ofVersion(version, files.config().directories().binDirTemplate());
+    }
+
+    List<String> query(String text) throws PostgresException, InterruptedException {
+        return query(files.config().database(), text);
+    }
+
+    List<String> query(String database, String text) throws PostgresException, InterruptedException {
+        return sql.runIn(database, "checking the database " + database, Deadline.in(TIMEOUT), statement -> {
+            List<String> values = new ArrayList<>();
+            try (ResultSet rows = statement.executeQuery(text)) {
+                while (rows.next()) {
+                    values.add(rows.getString(1));
+                }
+            }
+            return values;
+        });
+    }
+
+    /** Reads what the new data must have in common with the running server. pg_upgrade itself carries the locale over. */
+    PgUpgrade tool(int version, String directory) throws PostgresException, InterruptedException {
+        Map<String, String> carried = new TreeMap<>();
+        query(CARRIED).stream().map(line -> line.split("=", 2)).forEach(pair -> carried.put(pair[0], pair[1]));
+        List<String> initdb = query("""
+                SELECT unnest(array_remove(ARRAY['--locale=C', '--encoding=' || current_setting('server_encoding'),
+                  CASE current_setting('data_checksums') WHEN 'on' THEN '--data-checksums' ELSE '--no-data-checksums' END,
+                  CASE current_setting('data_directory_mode') WHEN '0750' THEN '--allow-group-access' END,
+                  '--wal-segsize=' || pg_size_bytes(current_setting('wal_segment_size')) / 1048576], NULL))""");
+        return new PgUpgrade(
+                programs,
+                programsOf(version),
+                files.config().directories().stateDir().resolve(directory),
+                query("SELECT rolname FROM pg_roles WHERE oid = 10").get(0),
+                initdb,
+                carried,
+                orphans);
+    }
+
+    /** Returns the logical slots that cannot be carried over: all before version 17, and later those that nobody reads to the end. */
+    List<String> lostSlots() throws PostgresException, InterruptedException {
+        return query(
+                "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary AND (NOT active OR current_setting('server_version_num')::int < 170000)");
+    }
+
+    void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        prepared = Optional.of(tool((int) key.number(Field.VERSION), "upgrade"));
+        data.create();
+        if (isSource) {
+            List<String> slots = lostSlots().stream()
+                    .filter(slot -> !key.list(Field.LOST_SLOTS).contains(slot))
+                    .toList();
+            if (!slots.isEmpty()) {
+                throw new PostgresException("the logical slots " + slots + " would be lost");
+            }
+            Path wal = data.live().resolve(NewData.WAL);
+            prepared.get()
+                    .initialize(
+                            prepared.get().next(),
+                            data.directory(),
+                            Files.isSymbolicLink(wal)
+                                    ? List.of("--waldir=" + NewData.sibling(NewData.target(wal), NewData.SUFFIX))
+                                    : List.of());
+        }
+        if (key.names(Field.HOLD, files.config().name())) {
+            new WayBack(this).recordLibraries();
+        }
+        // What is written now need not be while clients wait.
+        sql.checkpoint(Deadline.in(NewData.UNLIMITED));
+        NewData.run("sync", "-f", data.directory());
+        if (!isSource) {
+            new ReplayWait(this).run(progress);
+        }
+    }
+
+    /** Converts the stopped primary's data, and returns the files that the standbys have too. */
+    Map<Manifest.Identity, String> convert(NewData data, GenerationKey key, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        PgUpgrade tool = prepared.orElseThrow(() -> new PostgresException("its agent was restarted"));
+        requireCheckpoint(data, key, "shut down");
+        // pg_upgrade starts the former server again, so this is the last moment at which the files equal the standbys'.
+        Map<Manifest.Identity, String> shared = Manifest.relations(data.live());
+        for (Path slot : NewData.list(data.live().resolve("pg_replslot"))) {
+            if (key.list(Field.LOST_SLOTS).contains(slot.getFileName().toString())) {
+                Installation.apply(
+                        "move", slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
+            }
+        }
+        // If the upgrade is aborted, the archive and the slots need all WAL that they needed before.
+        List<String> options = new ArrayList<>(
+                List.of("--config_file=" + files.conf(), "--archive_command=", "--wal_keep_size=1000TB"));
+        if (PgVersions.ofDataDirectory(data.live()) >= 15) {
+            options.add("--archive_library=");
+        }
+        if (key.text(Field.TRUST_SCHEMA).isEmpty()) {
+            UntrustedCode.requireNoneInData(programs, data.live(), options);
+        }
+        try {
+            tool.convert(data.live(), data.directory(), options, progress);
+        } catch (PostgresException e) {
+            // The reason can quote the database's content, so it stays out of the DCS.
+            LoggerFactory.getLogger(Upgrade.class).warn("{}", e.getMessage());
+            throw new PostgresException(
+                    "pg_upgrade has failed; 'regentctl logs " + files.config().name() + "' says why", e);
+        }
+        repair(data);
+        for (Path entry : NewData.list(data.directory())) {
+            if (!Installation.OF_THE_DATABASE
+                    .matcher(entry.getFileName().toString())
+                    .matches()) {
+                NewData.delete(entry);
+            }
+        }
+        for (Path link : NewData.links(data.directory())) {
+            if (!link.endsWith(NewData.WAL)) {
+                Path beside = NewData.sibling(NewData.target(link), NewData.SUFFIX);
+                for (Path part : NewData.ownPart(data.directory(), NewData.target(link))) {
+                    Installation.apply("move", part, beside.resolve(part.getFileName()));
+                }
+                Installation.apply("link", link, beside);
+            }
+        }
+        return shared;
+    }
+
+    /** The gate. A standby that has missed the last WAL would link, start and stream, and have corrupt data. */
+    void requireCheckpoint(NewData data, GenerationKey key, String state)
+            throws PostgresException, InterruptedException {
+        Control own = new ControlData(programs, data.live()).read(Deadline.in(TIMEOUT));
+        String found = GenerationKey.checkpointOf(own);
+        if (!own.state().equals(state) || !found.equals(key.text(Field.CHECKPOINT))) {
+            throw new PostgresException("its data is %s at %s, but the primary has stopped at %s"
+                    .formatted(own.state(), found, key.text(Field.CHECKPOINT)));
+        }
+    }
+
+    /** Completes the gate once the standby has the new control file, and records the state that has passed it. */
+    void requireSameChecksums(NewData data, Programs next) throws PostgresException, IOException, InterruptedException {
+        String line = "Data page checksum version";
+        if (new ControlData(programs, data.live())
+                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
+                        .number(line)
+                != new ControlData(next, data.directory())
+                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
+                        .number(line)) {
+            throw new PostgresException("data_checksums differs from the primary's");
+        }
+        Files.copy(data.live().resolve("global/pg_control"), data.directory().resolve(FORMER_CONTROL));
+    }
+
+    /** Whether somebody has started a held standby, which changes the files that the new data shares. */
+    static boolean hasRunSinceTheGate(NewData data) throws IOException {
+        Path then = data.directory().resolve(FORMER_CONTROL);
+        Path now = data.live().resolve("global/pg_control");
+        return Files.exists(then) && Files.exists(now) && Files.mismatch(then, now) >= 0;
+    }
+
+    /** Makes the former data usable again, wherever pg_upgrade was interrupted. That is safe because the new data has had no client. */
+    void repair(NewData data) throws PostgresException, IOException, InterruptedException {
+        for (Path directory : List.of(data.directory(), data.live())) {
+            new RecoveryServer(List.of(), programs, directory, directory, 0, Map.of())
+                    .stop(directory.equals(data.live()) ? "fast" : "immediate");
+        }
+        Installation.apply(
+                "keep",
+                data.live().resolve("global/pg_control.old"),
+                data.live().resolve("global/pg_control"));
+        for (Path slot : NewData.list(data.live().resolve(HIDDEN_SLOTS))) {
+            Installation.apply("move", slot, data.live().resolve("pg_replslot").resolve(slot.getFileName()));
+        }
+        Files.deleteIfExists(data.live().resolve(HIDDEN_SLOTS));
+        // It has a script that deletes the data directory, which will then have the new data.
+        NewData.delete(files.config().directories().stateDir().resolve("upgrade"));
+    }
+
+    /** Runs a client program against this node's server. Thread-safe. */
+    void runClient(String program, String... arguments) throws PostgresException, IOException, InterruptedException {
+        List<String> command = new ArrayList<>(RecoveryServer.BOUND);
+        command.addAll(List.of(
+                programs.find(program).toString(),
+                "--no-password",
+                "--port=" + connections.localAddress().port()));
+        command.addAll(List.of(arguments));
+        Commands.Result result = Commands.run(command, connections.localEnvironment(), Deadline.in(NewData.UNLIMITED));
+        if (!result.isSuccess()) {
+            throw new PostgresException(program + " has failed: " + result.outputTail());
+        }
+    }
+}

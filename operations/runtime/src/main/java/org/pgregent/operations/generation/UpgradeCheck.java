@@ -1,0 +1,378 @@
+package org.pgregent.operations.generation;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.DiskSpace;
+import org.pgregent.operations.backup.Observation;
+import org.pgregent.operations.backup.RecoveryServer;
+import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.ConfFile;
+import org.pgregent.pg.config.ParameterCheck;
+import org.pgregent.pg.config.PgConfig;
+import org.pgregent.pg.process.ArchiveCommand;
+import org.pgregent.pg.process.Deadline;
+import org.pgregent.pg.process.PgVersions;
+import org.pgregent.pg.process.ServerLog;
+
+/** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
+final class UpgradeCheck {
+    private static final String DIRECTORY = "rehearsal";
+
+    /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
+    private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
+
+    private static final String SCHEMA_BYTES =
+            "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT count(*) FROM pg_class) FROM pg_class WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'";
+
+    private static final String OBSTACLES_ON_THE_PRIMARY = """
+            SELECT 'there are prepared transactions: commit them or roll them back' FROM pg_prepared_xacts
+            UNION SELECT 'the database ' || datname || ' allows no connections: allow them, or drop it' FROM pg_database
+              WHERE datname <> 'template0' AND (NOT datallowconn OR datconnlimit = -2)
+            UNION SELECT 'the subscription ' || subname || ' would lose its position, which survives only from version 17 on: drop it, and create it anew afterwards'
+              FROM pg_subscription WHERE current_setting('server_version_num')::int < 170000
+            UNION SELECT 'template0 allows connections: disallow them' FROM pg_database WHERE datname = 'template0' AND datallowconn
+            UNION SELECT 'WAL has been waiting for the archiver for a minute: repair archive_command' FROM pg_ls_archive_statusdir()
+              WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'""";
+
+    /** pg_dump locks all tables at once, and clients would then fail too. */
+    private static final String NEEDED_LOCKS = """
+            SELECT needed FROM (SELECT count(*) * 5 / 4 / current_setting('max_connections')::int AS needed FROM pg_class WHERE relkind IN ('r', 'p')) tables
+            WHERE needed > current_setting('max_locks_per_transaction')::int""";
+
+    /**
+     * The bytes of WAL per second, judged by the files in pg_wal. With archive_timeout, the smallest write uses up a
+     * whole segment in each interval.
+     */
+    private static final String WAL_RATE = """
+            SELECT ceil(greatest(
+              (SELECT sum(size) / greatest(300, extract(epoch FROM now() - min(modification))) FROM pg_ls_waldir()
+               WHERE length(name) = 24 AND name < pg_walfile_name(pg_current_wal_lsn())),
+              (SELECT pg_size_bytes(current_setting('wal_segment_size')) / nullif(setting::int, 0) FROM pg_settings
+               WHERE name = 'archive_timeout'),
+              0))::bigint""";
+
+    private final boolean trustsSchema;
+    private final Upgrade upgrade;
+    private final Observation seen;
+    private final int version;
+    private final PgConfig config;
+    private final Set<String> obstacles = new LinkedHashSet<>();
+    private final Set<String> notes = new LinkedHashSet<>();
+    private final Map<String, Object> result = new TreeMap<>(Map.of("obstacles", obstacles, "notes", notes));
+
+    UpgradeCheck(Upgrade upgrade, Observation seen, int version, boolean trustsSchema) {
+        this.trustsSchema = trustsSchema;
+        this.upgrade = upgrade;
+        this.seen = seen;
+        this.version = version;
+        this.config = upgrade.files.config();
+    }
+
+    Map<String, Object> run(Consumer<String> progress) throws IOException, InterruptedException {
+        try {
+            int present = PgVersions.ofDataDirectory(config.dataDir());
+            if (version < 18 || version <= present || present < 13) {
+                throw new PostgresException(
+                        "it has version " + present
+                                + ": upgrade from 13 or later to a later version, and at least to 18, the first that keeps the planner's statistics");
+            }
+            obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
+            checkServer();
+            PgUpgrade tool = upgrade.tool(version, DIRECTORY);
+            if (tool.work().resolve(".s.PGSQL.50432").toString().length() > 107) {
+                throw new PostgresException(
+                        tool.work() + " is too long a path for a socket: use a shorter regent.state_dir");
+            }
+            new ParameterCheck(upgrade.files, tool.next())
+                    .errorsInFiles()
+                    .forEach(
+                            error -> obstacles.add(
+                                    "version " + version + " rejects the configuration (" + error
+                                            + "): remove that with 'regentctl edit-config' or ALTER SYSTEM RESET, or from the node's files"));
+            int before = obstacles.size();
+            checkDatabases(tool);
+            if (obstacles.size() == before) {
+                tryOut(tool, progress);
+            }
+        } catch (PostgresException e) {
+            obstacles.add(String.valueOf(e.getMessage()));
+        }
+        return result;
+    }
+
+    private void checkServer() throws PostgresException, IOException, InterruptedException {
+        long limit =
+                Long.parseLong(upgrade.query("SELECT setting FROM pg_settings WHERE name = 'max_slot_wal_keep_size'")
+                        .get(0));
+        // The held standby must join before its slot fills a disk or is invalidated.
+        result.put(
+                "hold_mb",
+                Math.min(
+                        (DiskSpace.of(config.dataDir().resolve(NewData.WAL)).usable() >> 20) / 4,
+                        limit < 0 ? 9_999_999 : limit / 2));
+        for (Path link : NewData.links(config.dataDir())) {
+            NewData.list(NewData.target(link)).stream()
+                    .filter(part -> part.getFileName().toString().startsWith("PG_" + version + "_"))
+                    .forEach(part -> obstacles.add(part + " exists already: move it away"));
+        }
+        obstacles.addAll(new DebianRegistration(config.dataDir(), version).obstacles());
+        if (seen.postgres().isPrimary()) {
+            obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
+            result.put("lost_slots", upgrade.lostSlots());
+            result.put("wal_rate", Long.parseLong(upgrade.query(WAL_RATE).get(0)));
+            if (seen.backup().isPresent()) {
+                notes.add(
+                        "The agents will take a new full backup. 'regentctl restore' needs the former version's programs for earlier times, and cannot reach those between the upgrade and that backup.");
+            } else if (!Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
+                    .containsAll(
+                            upgrade.query(
+                                    "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))) {
+                notes.add(
+                        "Timelines begin at 1 again, so your archive needs a place for each version, such as one with $(cat PG_VERSION) in its path. With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
+            }
+        } else if (!seen.postgres().isStreaming()
+                || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
+            result.put("lags", true);
+            notes.add(config.name() + " does not stream, or delays its replay, so it will be cloned.");
+        } else {
+            new ReplayWait(upgrade).requireUnpaused();
+        }
+    }
+
+    private void checkDatabases(PgUpgrade tool) throws PostgresException, IOException, InterruptedException {
+        List<String> directories = NewData.run(tool.next().find("pg_config"), "--pkglibdir", "--sharedir");
+        Set<String> libraries = new TreeSet<>(
+                upgrade.query(
+                        "SELECT btrim(unnest(string_to_array(setting, ',')), ' \"') FROM pg_settings WHERE name IN ('shared_preload_libraries', 'session_preload_libraries', 'archive_library')"));
+        long bytes = 64 << 20;
+        for (String database :
+                upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
+            libraries.addAll(upgrade.query(
+                    database, "SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384"));
+            List<String> owners = trustsSchema || !seen.postgres().isPrimary()
+                    ? List.of()
+                    : upgrade.query(database, UntrustedCode.OWNERS);
+            if (!owners.isEmpty()) {
+                obstacles.add(
+                        "any pg_upgrade, and also its rehearsal, runs functions and domain constraints as a superuser, and "
+                                + owners + " own some in the database " + database
+                                + ": if you trust that code, add --trust-schema");
+            }
+            if (seen.postgres().isPrimary()) {
+                upgrade.query(database, NEEDED_LOCKS)
+                        .forEach(locks -> obstacles.add("a dump of the database " + database
+                                + " would use up the server's locks: raise max_locks_per_transaction to " + locks
+                                + ", and run 'regentctl restart --rolling'"));
+            }
+            bytes += Long.parseLong(upgrade.query(database, SCHEMA_BYTES).get(0));
+            for (String extension :
+                    upgrade.query(database, "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'")) {
+                notes.add("Extensions keep their versions. Run ALTER EXTENSION ... UPDATE when it suits you.");
+                if (Files.notExists(Path.of(directories.get(1), "extension", extension + ".control"))
+                        && !tool.carried().containsKey("extension_control_path")) {
+                    obstacles.add("the extension " + extension + " is not installed for version " + version
+                            + ": install it, or drop it");
+                }
+            }
+            if (upgrade.query(
+                            database,
+                            "SELECT reltuples > 10000 FROM pg_class WHERE oid = 'pg_largeobject_metadata'::regclass")
+                    .contains("t")) {
+                notes.add("The database " + database
+                        + " has many large objects, which the predicted pause does not include.");
+            }
+        }
+        libraries.stream()
+                .filter(name -> Stream.of(tool.carried()
+                                .getOrDefault("dynamic_library_path", "$libdir")
+                                .split(":"))
+                        .map(directory -> (name.contains("/") ? name : directory + "/" + name)
+                                .replace("$libdir", directories.get(0))
+                                .replaceFirst("(\\.so)?$", ".so"))
+                        .noneMatch(file -> Files.isRegularFile(Path.of(file))))
+                .forEach(name -> obstacles.add("the library " + name + " is not installed for version " + version
+                        + ": install it, or remove what uses it"));
+        for (Path place : List.of(tool.work(), config.dataDir())) {
+            DiskSpace.lackOfRoom(place, 3 * bytes).ifPresent(lack -> obstacles.add(lack + ": free some space"));
+        }
+    }
+
+    private void tryOut(PgUpgrade tool, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        Path next = tool.work().resolve("new");
+        clear(upgrade);
+        try {
+            tool.initialize(tool.next(), next, List.of());
+            if (seen.backup().isPresent()
+                    && !tool.run(
+                                    List.of(
+                                            "pgbackrest",
+                                            "--no-config",
+                                            "--stanza=rehearsal",
+                                            "--no-online",
+                                            "--log-level-file=off",
+                                            "--lock-path=" + tool.work(),
+                                            "--repo1-path=" + tool.work(),
+                                            "--pg1-path=" + next,
+                                            "stanza-create"),
+                                    line -> {})
+                            .isSuccess()) {
+                obstacles.add("this pgBackRest does not know version " + version + ": install a later one");
+            }
+            // pgBackRest keeps the versions apart by itself.
+            Optional<String> fetch =
+                    seen.restoreCommand(config).filter(any -> seen.backup().isEmpty());
+            if (fetch.isPresent()
+                    && ArchiveCommand.run(
+                                    fetch.get(),
+                                    next,
+                                    "00000002.history",
+                                    "fetched",
+                                    Deadline.in(Duration.ofMinutes(1)))
+                            .isSuccess()
+                    && !fetch.get().contains("pgbackrest")) {
+                obstacles.add(
+                        "restore_command would give the new version the former one's timelines, and no standby would start: remove it for now, or give each version its own archive, as with $(cat PG_VERSION) in the path");
+            }
+            tryStart(tool, next);
+            if (seen.postgres().isPrimary()) {
+                rehearse(tool, next, progress);
+            }
+        } finally {
+            clear(upgrade);
+        }
+    }
+
+    /** Only a start reads pg_hba.conf, the certificates and the libraries, and the next one is after the commit. */
+    private void tryStart(PgUpgrade tool, Path next) throws PostgresException, IOException, InterruptedException {
+        StringBuilder text = new StringBuilder();
+        tool.carried().forEach((name, value) -> ConfFile.appendLine(text, name, value));
+        upgrade
+                .query(
+                        "SELECT name || '=' || setting FROM pg_settings WHERE name ~ '^(ssl|hba_file|ident_file)' AND setting <> '' AND (source <> 'default' OR name ~ '_file$')")
+                .stream()
+                .map(line -> line.split("=", 2))
+                .forEach(pair -> ConfFile.appendLine(
+                        text,
+                        pair[0],
+                        pair[0].matches(".*_(file|dir)")
+                                ? config.dataDir().resolve(pair[1]).toString()
+                                : pair[1]));
+        Map.of("listen_addresses", "", "unix_socket_directories", tool.work().toString(), "fsync", "off")
+                .forEach((name, value) -> ConfFile.appendLine(text, name, value));
+        Path file = Files.writeString(tool.work().resolve("start.conf"), text);
+        Path log = tool.work().resolve("start.log");
+        if (!tool.run(
+                        List.of(
+                                tool.next().find("pg_ctl"),
+                                "start",
+                                "-D",
+                                next,
+                                "-l",
+                                log,
+                                "-o",
+                                BackupSettings.quoted(List.of("--config_file=" + file))),
+                        line -> {})
+                .isSuccess()) {
+            obstacles.add("version " + version + " does not start with this node's settings: correct them. "
+                    + new ServerLog(log, next).tail().replaceFirst(" \\(more in .*", ""));
+        }
+        server(tool, "new").stop("fast");
+    }
+
+    /** pg_upgrade --check does not restore the schema, which is where a real run fails and spends its time. */
+    private void rehearse(PgUpgrade tool, Path next, Consumer<String> progress)
+            throws PostgresException, IOException, InterruptedException {
+        progress.accept("Copying the schema");
+        Path dump = tool.work().resolve("schema.sql");
+        RecoveryServer former = server(tool, "old");
+        upgrade.runClient(
+                "pg_dumpall",
+                "--schema-only",
+                "--no-sync",
+                "--no-tablespaces",
+                "--no-subscriptions",
+                "--no-role-passwords",
+                "--lock-wait-timeout=60000",
+                "--file=" + dump);
+        if (!trustsSchema) {
+            UntrustedCode.requireNoneInDump(dump, upgrade.query("SELECT rolname FROM pg_roles WHERE rolsuper"));
+        }
+        tool.initialize(tool.former(), former.data(), List.of());
+        tool.run(
+                        List.of(
+                                tool.former().find("pg_ctl"),
+                                "start",
+                                "-D",
+                                former.data(),
+                                "-l",
+                                tool.work().resolve("log"),
+                                "-o",
+                                BackupSettings.quoted(former.options()) + " -F"),
+                        line -> {})
+                .orThrow();
+        tool
+                .run(
+                        List.of(
+                                tool.former().find("psql"),
+                                "-Xq",
+                                "-v",
+                                "VERBOSITY=terse",
+                                "-o",
+                                "/dev/null",
+                                "-h",
+                                tool.work(),
+                                "-p",
+                                former.port(),
+                                "-U",
+                                tool.owner(),
+                                "-f",
+                                dump,
+                                "postgres"),
+                        line -> {})
+                .orThrow()
+                .lines()
+                .stream()
+                .filter(line -> line.contains("ERROR:") && !line.endsWith("already exists"))
+                .findFirst()
+                .ifPresent(error ->
+                        notes.add("The rehearsal lacks a part of the schema:" + error.replaceFirst(".*ERROR: ", "")));
+        former.stop("fast");
+        progress.accept("Rehearsing the upgrade");
+        long began = System.nanoTime();
+        tool.convert(former.data(), next, List.of(), any -> {});
+        result.put(
+                "seconds",
+                OTHER_STEPS.plusNanos((System.nanoTime() - began) * 5 / 4).toSeconds() + 1);
+    }
+
+    private static RecoveryServer server(PgUpgrade tool, String name) {
+        return new RecoveryServer(
+                List.of(), tool.former(), tool.work().resolve(name), tool.work(), 5436, tool.carried());
+    }
+
+    static Path work(Upgrade upgrade) {
+        return upgrade.files.config().directories().stateDir().resolve(DIRECTORY);
+    }
+
+    /** Stops the servers of a rehearsal, and deletes its files. */
+    static void clear(Upgrade upgrade) throws PostgresException, InterruptedException {
+        Path work = work(upgrade);
+        for (String name : List.of("old", "new")) {
+            new RecoveryServer(List.of(), upgrade.programs, work.resolve(name), work, 0, Map.of()).stop("immediate");
+        }
+        NewData.delete(work);
+    }
+}

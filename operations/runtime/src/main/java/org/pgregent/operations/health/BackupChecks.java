@@ -1,0 +1,133 @@
+package org.pgregent.operations.health;
+
+import static org.pgregent.operations.health.Finding.warning;
+
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.operations.backup.BackupStatus;
+import org.pgregent.operations.backup.RepositoryDefects;
+import org.pgregent.operations.health.Finding.Check;
+
+/** Judges the backups and the WAL archive, on the primary. */
+record BackupChecks(BackupStatus status, boolean archives, Instant now) {
+
+    private static final Duration AGE_MAX = Duration.ofHours(36);
+    private static final String BACK_UP = "Run 'regentctl backup now'";
+
+    String summary() {
+        return status.settings().isEmpty()
+                ? archives ? "WAL is archived" : "none"
+                : status.latest().map(time -> "taken " + ago(time)).orElse("none yet")
+                        + status.drill()
+                                .map(time -> ", restored in a drill " + ago(time))
+                                .orElse("");
+    }
+
+    List<Finding> findings() {
+        List<Finding> findings = new ArrayList<>();
+        if (archives && status.discarded()) {
+            findings.add(new Finding(
+                    Check.ARCHIVE,
+                    true,
+                    "Unarchived WAL was discarded before it filled the disk, so no restore reaches the latest commits",
+                    "Repair the repository, and run 'regentctl backup now'"));
+        } else if (archives && status.gap().isPresent()) {
+            findings.add(warning(
+                    Check.ARCHIVE,
+                    "The WAL archive got a gap " + ago(status.gap().get()) + ", which no recovery can cross",
+                    status.settings().isPresent()
+                            ? BACK_UP
+                            : "Take a new backup on the primary; with pg_basebackup, give it a --label"));
+        }
+        if (status.settings().isPresent() && !status.settings().get().trusted()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "The backup repository is not trusted since a rotation or recovery, so no drill or clone uses it",
+                    "If a machine was stolen, run 'regentctl backup enable' with a new path, new keys and a new"
+                            + " passphrase; otherwise run 'regentctl backup trust'"));
+        }
+        if (status.unconfirmed() > 0) {
+            findings.add(warning(
+                    Check.ARCHIVE,
+                    status.unconfirmed() + " WAL files of the former primary may not be archived yet",
+                    "Check the archive; the agent keeps trying"));
+        }
+        if (status.settings().isPresent()) {
+            findings.addAll(defects());
+            backup().or(this::drill).ifPresent(findings::add);
+        } else if (!archives) {
+            findings.add(Finding.notice(
+                    Check.BACKUP,
+                    "WAL is not archived, so no backup can undo a mistake such as DROP TABLE",
+                    "Run 'regentctl backup enable --repo ...'"));
+        }
+        return findings;
+    }
+
+    private List<Finding> defects() {
+        RepositoryDefects defects = status.defects();
+        String newPath = "with 'regentctl backup enable --repo ...'";
+        List<Finding> findings = new ArrayList<>();
+        if (defects.takenOver()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "Another cluster has taken over the repository, so this one takes no backups",
+                    "Give this cluster a new path " + newPath));
+        } else if (defects.foreignBackup().isPresent()) {
+            findings.add(warning(
+                    Check.BACKUP,
+                    "Another cluster has written the backup "
+                            + defects.foreignBackup().get() + " to the repository",
+                    "Give this cluster a new path " + newPath + ", so that a rebuild cannot confuse the two"));
+        }
+        defects.damagedBackup()
+                .ifPresent(label -> findings.add(warning(
+                        Check.BACKUP,
+                        "The backup " + label + " has found pages with checksum errors",
+                        "Find them with pg_amcheck. If a standby is intact, switch over to it, reinitialize the former primary,"
+                                + " and run 'regentctl backup now --full'")));
+        defects.lackOfRoom()
+                .ifPresent(why -> findings.add(warning(
+                        Check.BACKUP,
+                        "Backups and WAL cannot be stored: " + why,
+                        "Enlarge its disk, and run 'regentctl backup now'")));
+        return findings;
+    }
+
+    private Optional<Finding> backup() {
+        return status.error()
+                .map(why -> warning(
+                        Check.BACKUP, "Backups fail: " + why, "Remove that cause, and run 'regentctl backup now'"))
+                .or(() -> status.latest()
+                        .filter(time -> time.plus(AGE_MAX).isBefore(now))
+                        .map(time -> warning(Check.BACKUP, "The latest backup was taken " + ago(time), BACK_UP)))
+                .or(() -> Optional.of(warning(Check.BACKUP, "There is no backup yet", BACK_UP))
+                        .filter(any -> status.latest().isEmpty() && !status.busy()));
+    }
+
+    private Optional<Finding> drill() {
+        if (!status.settings().orElseThrow().trusted()) {
+            return Optional.empty();
+        }
+        int days = status.settings().orElseThrow().drillDays();
+        return status.drillFailed()
+                ? Optional.of(warning(
+                        Check.BACKUP, "The last restore drill has failed", "Run 'regentctl backup verify' to see why"))
+                : Optional.of(Finding.notice(
+                                Check.BACKUP,
+                                "No recent drill has shown that the backups can be restored",
+                                "Run 'regentctl backup verify'"))
+                        .filter(any -> days > 0
+                                && status.drill()
+                                        .filter(time -> time.plus(Duration.ofDays(days + 1L))
+                                                .isAfter(now))
+                                        .isEmpty());
+    }
+
+    private String ago(Instant time) {
+        return Finding.time(Duration.between(time, now)) + " ago";
+    }
+}

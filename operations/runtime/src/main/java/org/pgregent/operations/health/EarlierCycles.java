@@ -1,0 +1,77 @@
+package org.pgregent.operations.health;
+
+import java.time.Duration;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.TaskKind;
+
+/** What the health checks need to know beyond the last HA cycle. Thread-safe. */
+final class EarlierCycles {
+
+    private final Map<NodeName, MemberView> members = new TreeMap<>();
+    private Optional<Long> incompleteSince = Optional.empty();
+    private Optional<String> startFailure = Optional.empty();
+    private Map<String, Long> previousLag = Map.of();
+    private Map<String, Long> lag = Map.of();
+
+    synchronized void onCycle(Cycle cycle) {
+        previousLag = lag;
+        lag = NodeChecks.lagging(cycle);
+        ClusterView cluster = cycle.cluster();
+        Set<String> absent = cluster.absentMembers();
+        if (cluster.leader().isPresent()) {
+            members.keySet().removeIf(name -> !absent.contains(name.slotName()));
+        }
+        cluster.members().forEach(member -> members.put(member.name(), member));
+        boolean complete = cluster.reachable()
+                && absent.isEmpty()
+                && !cycle.settings().paused()
+                && cluster.members().stream()
+                        .allMatch(member -> !member.fields().containsKey("pending_restart")
+                                && (cluster.isLeader(member.name())
+                                        || member.tags().noStream()
+                                        || Survey.streams(member)));
+        // A lost member has kept its key for a ttl.
+        long since =
+                cycle.atNanos() - (absent.isEmpty() ? 0 : cycle.settings().ttl().toNanos());
+        incompleteSince = complete ? Optional.empty() : incompleteSince.or(() -> Optional.of(since));
+        // A successful start does not clear it, because the agent falls back on the previous configuration at once.
+        cycle.node()
+                .task()
+                .filter(task -> task.kind().restarts()
+                        || task.failure().isPresent()
+                                && (task.kind() == TaskKind.START_PRIMARY || task.kind() == TaskKind.START_REPLICA))
+                .ifPresent(task -> startFailure = task.failure());
+    }
+
+    /**
+     * Returns the lag of the standbys that exceeded the limit in both of the last two cycles. One is not enough,
+     * because a switch to the next WAL file puts every standby megabytes behind for a moment.
+     */
+    synchronized Map<String, Long> lastingLag() {
+        Map<String, Long> lasting = new TreeMap<>(lag);
+        lasting.keySet().retainAll(previousLag.keySet());
+        return lasting;
+    }
+
+    /** Returns the last key of each member, including the absent ones. */
+    synchronized Map<NodeName, MemberView> members() {
+        return new TreeMap<>(members);
+    }
+
+    /** Returns for how long the DCS has shown a problem, if it does. */
+    synchronized Optional<Duration> incompleteFor(long nowNanos) {
+        return incompleteSince.map(since -> Duration.ofNanos(nowNanos - since));
+    }
+
+    /** Returns the error of the last start or restart of PostgreSQL that has failed. */
+    synchronized Optional<String> startFailure() {
+        return startFailure;
+    }
+}

@@ -1,0 +1,138 @@
+package org.pgregent.operations.health;
+
+import java.time.Duration;
+import java.util.Collection;
+import java.util.LinkedHashMap;
+import java.util.Locale;
+import java.util.Map;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * A problem and its remedy.
+ *
+ * @param about the member whose loss would explain the problem, or an empty string
+ */
+public record Finding(Check check, Severity severity, String problem, String remedy, String about) {
+
+    public enum Severity {
+        /** Writes have stopped or are about to stop. */
+        CRITICAL,
+        WARNING,
+        /** The operator may have chosen this, so the cluster still counts as OK. */
+        NOTICE
+    }
+
+    public Finding(Check check, boolean critical, String problem, String remedy) {
+        this(check, critical ? Severity.CRITICAL : Severity.WARNING, problem, remedy, "");
+    }
+
+    public boolean critical() {
+        return severity == Severity.CRITICAL;
+    }
+
+    Finding about(String member) {
+        return new Finding(check, severity, problem, remedy, member);
+    }
+
+    static Finding notice(Check check, String problem, String remedy) {
+        return new Finding(check, Severity.NOTICE, problem, remedy, "");
+    }
+
+    /** The kinds of problems, causes before their effects. Their labels appear in JSON, in metrics and in docs/health.md. */
+    public enum Check {
+        DCS,
+        LEADER,
+        ABSENT_MEMBER,
+        DCS_SERVER,
+        PAUSE,
+        AGENT,
+        KEPT_COMMITS,
+        GENERATION,
+        REPLICATION,
+        LAG,
+        SYNCHRONOUS_STANDBY,
+        FAILOVER,
+        RECOVERY,
+        POOLER,
+        SLOT,
+        ARCHIVE,
+        BACKUP,
+        DISK,
+        WRAPAROUND,
+        LOGIN,
+        CERTIFICATE,
+        CLOCK,
+        SETTINGS,
+        PENDING_RESTART,
+        VERSIONS;
+
+        public String label() {
+            return name().toLowerCase(Locale.ROOT);
+        }
+    }
+
+    static Finding warning(Check check, String problem, String remedy) {
+        return new Finding(check, false, problem, remedy);
+    }
+
+    public static Finding expiredCertificates(Collection<String> machines) {
+        String problem =
+                machines.size() == 1 ? "The certificate of %s has expired" : "The certificates of %s have expired";
+        return new Finding(
+                Check.CERTIFICATE,
+                true,
+                problem.formatted(list(machines, "and")) + ", so new TLS connections fail",
+                "Run 'sudo regent renew' there or, with a CA of your own, replace the files and reload");
+    }
+
+    public Map<String, Object> toJson() {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("check", check.label());
+        json.put("severity", severity.name().toLowerCase(Locale.ROOT));
+        json.put("problem", problem);
+        json.put("remedy", remedy);
+        if (!about.isEmpty()) {
+            json.put("about", about);
+        }
+        return json;
+    }
+
+    /** Parses another member's finding. A check that only a later version knows counts as {@link Check#AGENT}. */
+    static Finding fromJson(Map<?, ?> json) {
+        return new Finding(
+                Stream.of(Check.values())
+                        .filter(check -> check.label().equals(json.get("check")))
+                        .findFirst()
+                        .orElse(Check.AGENT),
+                Stream.of(Severity.values())
+                        .filter(known -> known.name().equalsIgnoreCase(String.valueOf(json.get("severity"))))
+                        .findFirst()
+                        .orElse(Severity.WARNING),
+                String.valueOf(json.get("problem")),
+                String.valueOf(json.get("remedy")),
+                Objects.toString(json.get("about"), ""));
+    }
+
+    static String size(long bytes) {
+        return bytes < 10L << 30 ? (bytes >> 20) + " MB" : (bytes >> 30) + " GB";
+    }
+
+    static String time(Duration time) {
+        long seconds = Math.max(1, time.toSeconds());
+        return seconds < 120
+                ? seconds + " s"
+                : seconds < 7200
+                        ? time.toMinutes() + " min"
+                        : time.toDays() < 2 ? time.toHours() + " h" : time.toDays() + " days";
+    }
+
+    /** Returns, for example, "n1, n2 and n3". */
+    static String list(Collection<?> names, String conjunction) {
+        return names.stream()
+                .map(Object::toString)
+                .collect(Collectors.joining(", "))
+                .replaceFirst(", (?!.*, )", " " + conjunction + " ");
+    }
+}

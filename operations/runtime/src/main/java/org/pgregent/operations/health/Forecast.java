@@ -1,0 +1,122 @@
+package org.pgregent.operations.health;
+
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.SyncView;
+import org.pgregent.core.race.Candidate;
+import org.pgregent.core.race.Eligibility;
+import org.pgregent.core.race.Objection;
+import org.pgregent.operations.health.NodeReport.Fact;
+import org.pgregent.pg.observe.CommitProbe;
+
+/**
+ * What happens if the leader's machine is lost now.
+ *
+ * @param successors the standbys of which one takes over
+ * @param outcome whether commits are lost or, without successors, the reason for that
+ * @param finding present if the cluster's layout rules out a failover
+ */
+record Forecast(List<NodeName> successors, String outcome, Optional<Finding> finding) {
+
+    static final String NO_LOSS = ", and no commit is lost";
+
+    static Forecast of(Survey survey) {
+        if (!survey.hasDcs()) {
+            return none(
+                    survey.lacksMajority()
+                            ? "the DCS has no majority"
+                            : survey.me() + " cannot reach the DCS; the other nodes may");
+        }
+        Cycle cycle = survey.cycle().orElseThrow();
+        ClusterView cluster = cycle.cluster();
+        if (cycle.settings().paused()) {
+            return none("the cluster is paused");
+        }
+        Optional<SyncView> sync = cluster.bindingSync(cycle.settings()).filter(any -> !cluster.isStandbyCluster());
+        List<MemberView> voters = cluster.members().stream()
+                .filter(member -> !cluster.isLeader(member.name()) && answers(survey, member.name()))
+                .filter(member -> sync.map(key -> key.isMember(member.name())).orElse(true))
+                .toList();
+        List<NodeName> candidates = voters.stream()
+                .filter(member -> isEligible(survey, cycle, member))
+                .map(MemberView::name)
+                .toList();
+        // An election in quorum mode needs the answers of enough standbys in the /sync key.
+        if (candidates.isEmpty() || voters.size() <= sync.map(SyncView::quorum).orElse(0)) {
+            return new Forecast(
+                    List.of(),
+                    candidates.isEmpty() ? "none is eligible" : "too few synchronous standbys are running",
+                    Optional.of(Finding.warning(
+                            Finding.Check.FAILOVER,
+                            "No standby could take over without 'regentctl failover'",
+                            "Add or repair a standby; 'regentctl explain' shows why each is not eligible")));
+        }
+        if (survey.isEmbedded()
+                && survey.spareDcsServers() == 0
+                && !survey.serving().isEmpty()
+                && leaderHas(survey, Fact.HOSTS_DCS_SERVER)) {
+            return new Forecast(
+                    List.of(),
+                    "the DCS would lose its majority with that machine",
+                    Optional.of(Finding.warning(
+                                    Finding.Check.FAILOVER,
+                                    "The DCS has no majority without the leader's machine",
+                                    "Add a third machine with 'regent invite'; it may be a witness"))
+                            .filter(any -> survey.dcs().size() < 3));
+        }
+        return new Forecast(
+                candidates,
+                cluster.isStandbyCluster()
+                        ? ""
+                        : sync.isEmpty()
+                                ? ", and the latest commits may be lost, because replication is asynchronous"
+                                : leaderHas(survey, Fact.LOWERS_SYNCHRONOUS_COMMIT)
+                                        ? ", and commits may be lost where synchronous_commit is lowered"
+                                        : NO_LOSS,
+                Optional.empty());
+    }
+
+    String sentence(Survey survey) {
+        return "If " + Finding.list(survey.serving(), "or") + " fails now, "
+                + (successors.isEmpty()
+                        ? "no standby takes over, because " + outcome
+                        : "%s takes over after about %s%s"
+                                .formatted(
+                                        Finding.list(successors, "or"),
+                                        Finding.time(survey.cycle()
+                                                .orElseThrow()
+                                                .settings()
+                                                .ttl()
+                                                .plusSeconds(1)),
+                                        outcome));
+    }
+
+    private static Forecast none(String why) {
+        return new Forecast(List.of(), why, Optional.empty());
+    }
+
+    private static boolean leaderHas(Survey survey, Fact fact) {
+        return survey.leader().filter(leader -> survey.has(leader, fact)).isPresent();
+    }
+
+    private static boolean answers(Survey survey, NodeName name) {
+        return survey.state(name) == CommitProbe.State.STANDBY
+                && !survey.silent().contains(name)
+                && !survey.has(name, Fact.CANNOT_LEAD);
+    }
+
+    /** The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag. */
+    private static boolean isEligible(Survey survey, Cycle cycle, MemberView member) {
+        boolean lags = survey.reports().values().stream()
+                .anyMatch(report -> report.lagging().contains(member.name().value()));
+        return !cycle.failsafeBars(member.name())
+                && Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings())
+                        .filter(objection ->
+                                objection.clause() != Objection.Clause.LAGGING || !Survey.streams(member) || lags)
+                        .isEmpty();
+    }
+}

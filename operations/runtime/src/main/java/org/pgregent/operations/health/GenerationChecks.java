@@ -1,0 +1,76 @@
+package org.pgregent.operations.health;
+
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.Hold;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.operations.health.Finding.Check;
+
+/** Reports a restore or an upgrade that is running, or has left something for the operator to do. */
+record GenerationChecks(Survey survey, GenerationKey key) {
+    GenerationChecks(Survey survey) {
+        this(survey, survey.cluster().change());
+    }
+
+    /** Returns the cause of an outage, if it is the change. */
+    Optional<Outage> outage() {
+        boolean lacksData = key.stage() == Stage.COMMITTED
+                && key.nodes(Field.HOLDERS).stream()
+                        .noneMatch(name -> !key.names(Field.HELD, name)
+                                && survey.cluster().member(name).isPresent());
+        return Optional.of(new Outage(
+                        new Finding(
+                                Check.GENERATION,
+                                true,
+                                "The " + key.kind().description() + " has stopped the primary",
+                                lacksData
+                                        ? "Start a node with the new data: "
+                                                + Finding.list(key.nodes(Field.HOLDERS), "or")
+                                        : follow()),
+                        key.isUndecided()
+                                ? "Writes return within " + Finding.time(key.pause())
+                                        + ", with the new data or the former"
+                                : "Writes return when the new data has started"))
+                .filter(any -> key.stage() == Stage.CONVERTING || key.stage() == Stage.COMMITTED);
+    }
+
+    List<Finding> findings() {
+        if (key.isUnderWay()) {
+            return List.of(
+                    Finding.notice(Check.GENERATION, "The " + key.kind().description() + " is running", follow()));
+        }
+        Optional<Hold> hold = Hold.of(key);
+        if (hold.isPresent()) {
+            String end = hold.get()
+                    .describeEnd(
+                            survey.cycle().orElseThrow().wall(),
+                            survey.cluster().optime().orElse(Lsn.ZERO));
+            return List.of(Finding.warning(
+                            Check.GENERATION,
+                            "The upgrade is not finished: %s keeps the former version %s"
+                                    .formatted(key.text(Field.HELD), end),
+                            "Run 'regentctl upgrade --finish', or '--back'")
+                    .about(key.text(Field.HELD)));
+        }
+        List<NodeName> keeping = survey.reports().keySet().stream()
+                .filter(name -> survey.detail(name, NodeReport.FORMER_DATA).isPresent())
+                .toList();
+        return keeping.isEmpty()
+                ? List.of()
+                : List.of(Finding.notice(
+                        Check.GENERATION,
+                        "The cluster's former data takes space on " + Finding.list(keeping, "and"),
+                        "When you no longer need it, run 'regentctl "
+                                + (key.kind() == Kind.RESTORE ? "restore --discard-former'" : "upgrade --finish'")));
+    }
+
+    private String follow() {
+        return "Follow it with 'regentctl "
+                + (key.kind() == Kind.RESTORE ? "restore --replace-cluster'" : "upgrade --status'");
+    }
+}

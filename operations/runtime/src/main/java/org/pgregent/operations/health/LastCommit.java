@@ -1,0 +1,58 @@
+package org.pgregent.operations.health;
+
+import java.time.Duration;
+import java.util.Optional;
+import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.PostgresView;
+
+/**
+ * Estimates from the HA cycles until when the cluster has accepted writes. A lost primary keeps its leader key for a ttl, so
+ * on a standby that key is evidence only for an earlier time, and newly received WAL is evidence for now. Thread-safe.
+ */
+public final class LastCommit {
+
+    private Optional<Cycle> previous = Optional.empty();
+    private long nanos;
+
+    public synchronized void onCycle(Cycle cycle) {
+        PostgresView now = cycle.node().postgres();
+        PostgresView before = previous.orElse(cycle).node().postgres();
+        boolean commits = now.isPrimary()
+                && !now.sync().isStalledSince(before.sync())
+                && now.sync().senders().size() >= now.sync().names().count()
+                && cycle.decision().memory().leader().brokenSince().isEmpty();
+        boolean receives = now.isStreaming()
+                && before.wal()
+                        .received()
+                        .flatMap(old -> now.wal().received().filter(end -> end.isAfter(old)))
+                        .isPresent();
+        boolean couldWrite = previous.filter(LastCommit::hasOtherPrimary).isPresent()
+                && cycle.cluster().reachable();
+        boolean reportedItsEnd = couldWrite
+                && !hasOtherPrimary(cycle)
+                && previous.flatMap(last -> last.cluster().leader())
+                        .flatMap(key -> cycle.cluster().member(key.name()))
+                        .isPresent();
+        if (previous.isEmpty() || commits || receives || reportedItsEnd) {
+            nanos = cycle.atNanos();
+        } else if (couldWrite) {
+            nanos += Math.max(0, cycle.atNanos() - cycle.settings().ttl().toNanos() - nanos);
+        }
+        previous = Optional.of(cycle);
+    }
+
+    private static boolean hasOtherPrimary(Cycle cycle) {
+        return cycle.cluster().reachable()
+                && cycle.cluster()
+                        .leaderMember()
+                        .filter(leader -> leader.isRunning()
+                                && leader.reportsPrimary()
+                                && !leader.name().equals(cycle.node().name()))
+                        .isPresent();
+    }
+
+    /** Returns the time since the last evidence, or since the first cycle. It is empty before that cycle. */
+    public synchronized Optional<Duration> ago(long nowNanos) {
+        return previous.map(any -> Duration.ofNanos(nowNanos - nanos));
+    }
+}

@@ -1,0 +1,121 @@
+package org.pgregent.operations.health;
+
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.pg.observe.CommitProbe;
+
+/**
+ * The result of one node's own checks.
+ *
+ * @param postgres the version of the running PostgreSQL server, such as 17.4
+ * @param facts those that affect a failover
+ * @param lagging the standbys of this node that exceed maximum_lag_on_failover
+ * @param details further values by the names of this class's constants; any of them may be missing
+ */
+record NodeReport(
+        List<Finding> findings,
+        Optional<String> postgres,
+        Set<Fact> facts,
+        List<String> lagging,
+        Map<String, Object> details) {
+
+    static final String COMMITS = "commits";
+    static final String WITHOUT_COMMIT = "seconds_without_commit";
+    static final String DECISION = "decision";
+    static final String START_FAILURE = "start_failure";
+    static final String TIME = "time";
+    static final String CLOCK_OFFSET = "clock_offset";
+    static final String ALTERED = "altered";
+    static final String DISK_FREE = "disk_free";
+    static final String POOLER_PORT = "pooler_port";
+    static final String FORMER_DATA = "former_data";
+    static final String BACKUP = "backup";
+
+    private static final int FINDINGS_MAX = 100;
+
+    enum Fact {
+        /** PostgreSQL is not running, or no guard could stop it. */
+        CANNOT_LEAD,
+        /** The other nodes and the DCS reject new connections from and to this node. */
+        CERTIFICATE_EXPIRED,
+        /** No table can grow. */
+        DISK_FULL,
+        /** This agent contains a DCS server. */
+        HOSTS_DCS_SERVER,
+        /** Some or all commits do not wait until a standby has flushed them. */
+        LOWERS_SYNCHRONOUS_COMMIT
+    }
+
+    /** Returns the report of a member that could not be checked. */
+    static NodeReport failed(String problem, String remedy) {
+        return new NodeReport(
+                List.of(Finding.warning(Finding.Check.AGENT, problem, remedy)),
+                Optional.empty(),
+                Set.of(),
+                List.of(),
+                Map.of());
+    }
+
+    NodeReport with(Map<String, Object> more) {
+        Map<String, Object> all = new TreeMap<>(details);
+        all.putAll(more);
+        return new NodeReport(findings, postgres, facts, lagging, all);
+    }
+
+    NodeReport withFindings(List<Finding> more) {
+        return new NodeReport(
+                Stream.concat(findings.stream(), more.stream()).toList(), postgres, facts, lagging, details);
+    }
+
+    Optional<String> text(String detail) {
+        return Optional.ofNullable(details.get(detail)).map(Object::toString);
+    }
+
+    Optional<Long> number(String detail) {
+        return details.get(detail) instanceof Number number ? Optional.of(number.longValue()) : Optional.empty();
+    }
+
+    Optional<CommitProbe.State> commits() {
+        return Stream.of(CommitProbe.State.values())
+                .filter(state -> state.name().equals(details.get(COMMITS)))
+                .findFirst();
+    }
+
+    Map<String, Object> toJson() {
+        Map<String, Object> json = new LinkedHashMap<>();
+        json.put("problems", findings.stream().map(Finding::toJson).toList());
+        postgres.ifPresent(version -> json.put("postgres", version));
+        json.put("facts", facts.stream().map(Fact::name).toList());
+        json.put("lagging", lagging);
+        json.put("details", details);
+        return json;
+    }
+
+    static Optional<NodeReport> fromJson(Map<String, Object> json) {
+        return json.get("problems") instanceof List<?> problems
+                ? Optional.of(new NodeReport(
+                        problems.stream()
+                                .filter(Map.class::isInstance)
+                                .limit(FINDINGS_MAX)
+                                .map(problem -> Finding.fromJson((Map<?, ?>) problem))
+                                .toList(),
+                        Optional.ofNullable(json.get("postgres")).map(Object::toString),
+                        Stream.of(Fact.values())
+                                .filter(fact -> texts(json.get("facts")).contains(fact.name()))
+                                .collect(Collectors.toSet()),
+                        texts(json.get("lagging")),
+                        new DynamicConfig(json).section("details")))
+                : Optional.empty();
+    }
+
+    private static List<String> texts(Object json) {
+        return json instanceof List<?> list ? list.stream().map(String::valueOf).toList() : List.of();
+    }
+}

@@ -1,0 +1,70 @@
+package org.pgregent.pg;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.function.Function;
+import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.pg.config.PgConfigFiles;
+import org.pgregent.pg.process.ControlData;
+import org.pgregent.pg.process.DataDirectory;
+import org.pgregent.pg.process.MarkerFile;
+import org.pgregent.pg.process.PgProcess;
+
+/** What a change of generation needs of the server whose data it replaces. Thread-safe. */
+public final class ReplacedServer {
+    private final PgProcess process;
+    private final DataDirectory directory;
+    private final ControlData controlData;
+    private final PgConfigFiles files;
+    private final MarkerFile catchUpPending;
+    private final Function<Duration, PostgresView> observer;
+
+    /** The last view before pg_upgrade began. Its servers accept no clients, so the agent must leave them alone. */
+    private volatile Optional<PostgresView> frozen = Optional.empty();
+
+    public ReplacedServer(
+            PgProcess process,
+            DataDirectory directory,
+            ControlData controlData,
+            PgConfigFiles files,
+            MarkerFile catchUpPending,
+            Function<Duration, PostgresView> observer) {
+        this.process = process;
+        this.directory = directory;
+        this.controlData = controlData;
+        this.files = files;
+        this.catchUpPending = catchUpPending;
+        this.observer = observer;
+    }
+
+    /** Returns the server's state as the agent must see it. */
+    public PostgresView observe(Duration timeout) {
+        return frozen.orElseGet(() -> {
+            PostgresView view = observer.apply(timeout);
+            return frozen.orElse(view);
+        });
+    }
+
+    public void requireStopped() throws PostgresException, InterruptedException {
+        process.requireStopped("replacing the data directory");
+    }
+
+    /** Hides from the agent the servers that pg_upgrade starts, or ends that. */
+    public void leaveAlone(boolean alone) {
+        controlData.clearCache();
+        frozen = alone ? Optional.of(observe(Duration.ofSeconds(10))) : Optional.empty();
+    }
+
+    /** Forgets what was known about the former data directory. */
+    public void replaced() throws PostgresException, IOException {
+        if (Files.exists(files.config().dataDir())) {
+            directory.markComplete();
+        }
+        catchUpPending.set(false);
+        controlData.clearCache();
+        files.forgetStandbyNames();
+    }
+}

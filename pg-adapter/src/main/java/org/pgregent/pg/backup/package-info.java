@@ -1,2 +1,0 @@
-/** The WAL archive, and backups with pgBackRest. None of this runs in the HA loop. */
-package org.pgregent.pg.backup;

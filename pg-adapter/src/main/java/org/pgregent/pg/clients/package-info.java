@@ -1,2 +1,0 @@
-/** Pauses and resumes connection poolers, and lists the sessions of clients. */
-package org.pgregent.pg.clients;

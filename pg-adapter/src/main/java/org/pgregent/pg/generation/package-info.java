@@ -1,2 +1,0 @@
-/** Makes, transfers and installs the data with which a restore or an upgrade replaces that of the cluster. */
-package org.pgregent.pg.generation;

@@ -1,2 +1,0 @@
-/** The checks behind {@code regentctl health}, which find what an operator must repair. */
-package org.pgregent.rest.health;
