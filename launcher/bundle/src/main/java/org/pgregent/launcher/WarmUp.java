@@ -67,8 +67,13 @@ final class WarmUp implements Callable<Integer> {
     /** All classes of these packages are loaded explicitly, because the short warm-up run uses only some. */
     private static final List<String> BY_NAME = List.of("org/pgregent/", "org/postgresql/");
 
-    private static final List<String> USED_IN_FAILOVER =
-            List.of("org.pgregent.core.", "org.pgregent.pg.", "org.pgregent.dcs.", "org.pgregent.rest.");
+    private static final List<String> USED_IN_FAILOVER = List.of(
+            "org.pgregent.core.",
+            "org.pgregent.pg.",
+            "org.pgregent.host.",
+            "org.pgregent.operations.",
+            "org.pgregent.dcs.",
+            "org.pgregent.rest.");
 
     @Override
     public Integer call() throws IOException, InterruptedException {
