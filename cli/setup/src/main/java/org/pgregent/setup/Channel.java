@@ -24,6 +24,7 @@ import java.security.cert.X509Certificate;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLException;
@@ -31,7 +32,6 @@ import javax.net.ssl.SSLServerSocket;
 import javax.net.ssl.SSLSocket;
 import javax.net.ssl.TrustManager;
 import javax.net.ssl.X509TrustManager;
-import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
 
 /** The TLS connection between the inviter and a joining machine. A message is a record's name and its JSON text. */
@@ -228,14 +228,14 @@ final class Channel implements AutoCloseable {
         receive(Ready.class);
     }
 
-    /** Reads the inviter's next message, and meanwhile prints and confirms its progress reports. */
-    <T extends Record> T await(Class<T> type) throws IOException {
+    /** Reads the inviter's next message, and meanwhile passes on and confirms its progress reports. */
+    <T extends Record> T await(Class<T> type, Consumer<String> onProgress) throws IOException {
         String message = read();
         for (; is(message, Progress.class); message = read()) {
             String text = parse(message, Progress.class).text();
             if (!text.equals(progress)) {
                 progress = text;
-                System.out.println(Terminal.harmless(text));
+                onProgress.accept(text);
             }
             send(new Ready());
         }
@@ -277,7 +277,7 @@ final class Channel implements AutoCloseable {
                         || e instanceof SSLException
                         || e instanceof SocketTimeoutException
                 ? "the connection to the other machine was lost"
-                : SetupCommand.describe(e);
+                : SetupException.describe(e);
     }
 
     /** Reports the reason to the other machine if possible, and closes the connection. */

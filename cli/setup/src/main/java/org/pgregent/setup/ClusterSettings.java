@@ -39,9 +39,9 @@ record ClusterSettings(
     /** Reads the settings of a database node. */
     static ClusterSettings read(ClientConfig config, int postgresVersion) throws SetupException {
         return new ClusterSettings(
-                SetupCommand.text(config, "scope"),
+                LocalMachine.text(config, "scope"),
                 postgresVersion,
-                SetupCommand.text(config, "zookeeper.embedded.secret"),
+                LocalMachine.text(config, "zookeeper.embedded.secret"),
                 user(config, "restapi.authentication"),
                 user(config, "postgresql.authentication.superuser"),
                 user(config, "postgresql.authentication.replication"));
@@ -49,7 +49,7 @@ record ClusterSettings(
 
     private static User user(ClientConfig config, String section) throws SetupException {
         return new User(
-                SetupCommand.text(config, section + ".username"), SetupCommand.text(config, section + ".password"));
+                LocalMachine.text(config, section + ".username"), LocalMachine.text(config, section + ".password"));
     }
 
     ClusterSettings withNewSecrets() {

@@ -36,7 +36,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
             return Optional.empty();
         }
         List<DebianServer> found = new ArrayList<>();
-        for (String line : SetupCommand.execute("pg_lsclusters", "--no-header").split("\n")) {
+        for (String line : LocalMachine.execute("pg_lsclusters", "--no-header").split("\n")) {
             String[] fields = line.split(" +");
             if (fields.length > 5 && fields[0].matches("\\d+") && fields[2].equals(Integer.toString(port))) {
                 DebianServer server = new DebianServer(
@@ -75,7 +75,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
     }
 
     private String sql(String database, String statements) throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .run(
                         List.of(
                                 "env",
@@ -111,7 +111,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         requireHarmlessRecovery();
         // Without a host, the connection could go to a socket in /tmp, where any user can create one.
         String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .run(
                         Jvm.command(
                                 Jvm.ownClassPath(),
@@ -276,7 +276,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
     /** Stops the server and keeps Debian from starting it at boot. Its data directory is not changed. */
     void disable() throws IOException, InterruptedException {
         // The directory belongs to postgres, so root must not follow a symbolic link in it.
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         "sed -i 's/^[[:space:]]*auto/manual/' \"$1\"",
                         new byte[0],
@@ -287,7 +287,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         }
         if (running) {
             System.out.println("Stopping the PostgreSQL server " + this + ".");
-            SetupCommand.execute("setsid", "--wait", "pg_ctlcluster", Integer.toString(version), name, "stop");
+            LocalMachine.execute("setsid", "--wait", "pg_ctlcluster", Integer.toString(version), name, "stop");
         }
     }
 

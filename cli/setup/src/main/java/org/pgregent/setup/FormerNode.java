@@ -46,9 +46,9 @@ final class FormerNode {
     private FormerNode(Path configDir) throws SetupException, ConfigException {
         this.configDir = configDir;
         this.config = SetupCommand.read(configDir);
-        this.name = SetupCommand.text(config, "name");
-        this.scope = SetupCommand.text(config, "scope");
-        this.quorumSecret = SetupCommand.text(config, "zookeeper.embedded.secret");
+        this.name = LocalMachine.text(config, "name");
+        this.scope = LocalMachine.text(config, "scope");
+        this.quorumSecret = LocalMachine.text(config, "zookeeper.embedded.secret");
         this.records = RecoveryRecords.of(config);
         this.dataDir = config.text("postgresql.data_dir").map(Path::of);
     }
@@ -71,7 +71,7 @@ final class FormerNode {
             if (node.records.removal(node.quorumSecret).isEmpty()) {
                 return Optional.empty();
             }
-            SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
+            LocalMachine.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
             Runtime.getRuntime().addShutdownHook(new Thread(node::restartAgent));
         }
         return Optional.of(node);
@@ -92,7 +92,7 @@ final class FormerNode {
     private void restartAgent() {
         try {
             if (!erased) {
-                SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
+                LocalMachine.execute("setsid", "--wait", "systemctl", "start", "pgregent");
             }
         } catch (IOException | InterruptedException e) {
             System.err.println("The agent was not started again: " + e.getMessage());
@@ -161,7 +161,7 @@ final class FormerNode {
     }
 
     private static void run(String script, Path directory) throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres().shell(script, new byte[0], directory.toString());
+        AsUser.Result result = LocalMachine.postgres().shell(script, new byte[0], directory.toString());
         if (result.code() != 0) {
             throw new SetupException(
                     "cannot erase " + directory + " (" + result.output().strip() + "): empty it, and join again");

@@ -79,7 +79,7 @@ final class FromBackup {
         this.options = options;
         RestoreRequest request = options.target.request(terminal);
         this.database = new RebuiltDatabase(
-                Stream.concat(Stream.of("env", "-C", "/"), SetupCommand.postgres().prefix(List.of()).stream())
+                Stream.concat(Stream.of("env", "-C", "/"), LocalMachine.postgres().prefix(List.of()).stream())
                         .toList(),
                 base.toAbsolutePath().resolve(".regent-restore"));
         List<String> lines = options.repository.lines(options.location.orElseThrow(), false, terminal, System.getenv());

@@ -413,7 +413,7 @@ final class Invitation implements AutoCloseable {
 
     /** Tells the machines why the invitation has failed. */
     void fail(Exception cause) {
-        guests.forEach(guest -> guest.channel().fail(SetupCommand.describe(cause)));
+        guests.forEach(guest -> guest.channel().fail(SetupException.describe(cause)));
     }
 
     @Override

@@ -41,7 +41,7 @@ public final class InviteCommand extends SetupCommand {
             throw new SetupException(
                     "a witness does not have the database passwords: run 'regent invite' on another node");
         }
-        String quorumSecret = text(config, "zookeeper.embedded.secret");
+        String quorumSecret = LocalMachine.text(config, "zookeeper.embedded.secret");
         RecoveryRecords records = RecoveryRecords.of(config);
         Optional<RecoveryNotice> removal = records.removal(quorumSecret);
         if (removal.isPresent()) {
@@ -49,7 +49,7 @@ public final class InviteCommand extends SetupCommand {
                     + removal.get().survivor());
         }
         ClusterSettings settings = settings(config);
-        HostPort own = HostPort.parse(text(config, "postgresql.connect_address"), 5432);
+        HostPort own = HostPort.parse(LocalMachine.text(config, "postgresql.connect_address"), 5432);
         // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
         List<HostPort> endpoints = Stream.of(
                         own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
@@ -110,7 +110,7 @@ public final class InviteCommand extends SetupCommand {
     }
 
     private ClusterSettings settings(ClientConfig config) throws IOException {
-        Path version = Path.of(text(config, "postgresql.data_dir"), "PG_VERSION");
+        Path version = Path.of(LocalMachine.text(config, "postgresql.data_dir"), "PG_VERSION");
         // The content is not shown, because postgres could have linked the file to one that only root may read.
         String major = Files.isRegularFile(version) ? Files.readString(version).strip() : "";
         if (!major.matches("\\d{2,3}")) {

@@ -64,7 +64,7 @@ public final class JoinCommand extends SetupCommand {
             try {
                 channel.send(
                         new Channel.Hello(token.secret(), node, keys.getPublic().getEncoded()));
-                Channel.Offer offer = channel.await(Channel.Offer.class);
+                Channel.Offer offer = channel.await(Channel.Offer.class, SetupCommand::show);
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
                 PoolerChoice.requireFit(node, List.of(node.address()), offer.pooler());
@@ -76,7 +76,7 @@ public final class JoinCommand extends SetupCommand {
                 }
                 channel.send(Resources.of(layout));
 
-                Channel.Install install = channel.await(Channel.Install.class);
+                Channel.Install install = channel.await(Channel.Install.class, SetupCommand::show);
                 if (former.isPresent()) {
                     former.get().requireStopped();
                     outcome = "The former node on this machine is erased, or partly so; join again";
@@ -85,14 +85,15 @@ public final class JoinCommand extends SetupCommand {
                 machine.install(NodeFiles.of(node, keys.getPrivate(), install, layout));
                 channel.send(new Channel.Ready());
 
-                channel.await(Channel.Start.class);
+                channel.await(Channel.Start.class, SetupCommand::show);
                 if (!recoveries.isEmpty()) {
                     new RecoveryRecords(layout.quorum()).save(recoveries);
                 }
                 outcome = "This node keeps its configuration; see 'regentctl list'";
                 machine.start(() -> {});
                 channel.send(new Channel.Ready());
-                System.out.println(channel.await(Channel.Done.class).text());
+                System.out.println(
+                        channel.await(Channel.Done.class, SetupCommand::show).text());
             } catch (IOException e) {
                 channel.fail(Channel.describe(e));
                 throw new SetupException(Channel.describe(e) + "\n" + outcome + ".");

@@ -43,7 +43,7 @@ final class LocalServer {
     private final String binDir;
 
     LocalServer(ClientConfig config) throws SetupException {
-        this.dataDir = SetupCommand.text(config, "postgresql.data_dir");
+        this.dataDir = LocalMachine.text(config, "postgresql.data_dir");
         this.binDir = VersionedBinDir.forData(
                         config.text("postgresql.bin_dir").map(Path::of),
                         config.text("postgresql.bin_dir_template"),
@@ -55,7 +55,7 @@ final class LocalServer {
 
     boolean isRunning() throws IOException, InterruptedException {
         String pgCtl = Path.of(binDir, "pg_ctl").toString();
-        return SetupCommand.postgres()
+        return LocalMachine.postgres()
                         .shell(STATUS, new byte[0], pgCtl, dataDir)
                         .code()
                 == 0;
@@ -63,7 +63,7 @@ final class LocalServer {
 
     /** Returns the titles of the postmaster's children by their process IDs. */
     Map<String, String> processTitles() throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .shell("ps -ww -o pid= -o args= --ppid \"$(head -1 \"$1/postmaster.pid\")\"", new byte[0], dataDir);
         if (result.code() != 0) {
             throw new SetupException("cannot list the processes of PostgreSQL ("
@@ -77,7 +77,7 @@ final class LocalServer {
 
     /** Sends SIGTERM, which fails for a process that has just exited. The caller must check that they are gone. */
     void terminate(Set<String> pids) throws IOException, InterruptedException {
-        SetupCommand.postgres().shell("for pid; do kill \"$pid\"; done", new byte[0], pids.toArray(String[]::new));
+        LocalMachine.postgres().shell("for pid; do kill \"$pid\"; done", new byte[0], pids.toArray(String[]::new));
     }
 
     boolean isStandby() {
@@ -90,7 +90,7 @@ final class LocalServer {
             return;
         }
         List<String> command = List.of(Path.of(binDir, "pg_ctl").toString(), "stop", "-m", "immediate", "-D", dataDir);
-        AsUser.Result result = SetupCommand.postgres().run(command, new byte[0]);
+        AsUser.Result result = LocalMachine.postgres().run(command, new byte[0]);
         if (isRunning()) {
             throw new SetupException(
                     "PostgreSQL is still running (" + result.output().strip() + "): stop it, and repeat this command");
@@ -99,7 +99,7 @@ final class LocalServer {
 
     LocalWal wal() throws IOException, InterruptedException {
         List<String> asOwner = new ArrayList<>(List.of("env", "-C", "/"));
-        asOwner.addAll(SetupCommand.postgres().prefix(List.of()));
+        asOwner.addAll(LocalMachine.postgres().prefix(List.of()));
         Optional<Path> bin = binDir.isEmpty() ? Optional.empty() : Optional.of(Path.of(binDir));
         return new LocalWal(asOwner, new Programs(bin, Map.of()), Path.of(dataDir));
     }
@@ -111,7 +111,7 @@ final class LocalServer {
     }
 
     String sql(String statements) throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         PSQL,
                         statements.getBytes(StandardCharsets.UTF_8),
@@ -127,14 +127,14 @@ final class LocalServer {
     /** Returns the agent's copy of the dynamic configuration, with which it starts if the DCS is empty. */
     Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
         AsUser.Result copy =
-                SetupCommand.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
+                LocalMachine.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
         return Json.object(copy.output()).orElse(Map.of());
     }
 
     /** Makes PostgreSQL and a local PgBouncer read the TLS files again. The agent notices new ones by itself. */
     void reloadCertificates() throws IOException, InterruptedException {
         if (Files.exists(Path.of(dataDir, "postmaster.pid"))) {
-            AsUser.Result result = SetupCommand.postgres()
+            AsUser.Result result = LocalMachine.postgres()
                     .run(List.of(Path.of(binDir, "pg_ctl").toString(), "reload", "-D", dataDir), new byte[0]);
             if (result.code() != 0) {
                 throw new SetupException("PostgreSQL was not reloaded ("
@@ -142,15 +142,15 @@ final class LocalServer {
             }
         }
         // During a rotation, no agent runs that could reload the included pooler.
-        SetupCommand.execute(
+        LocalMachine.execute(
                 "sh", "-c", "pkill -HUP -u postgres -f '^[^ ]*pgbouncer .*/pooler/pgbouncer[.]ini$' || true");
-        SetupCommand.execute(
+        LocalMachine.execute(
                 "sh", "-c", "! systemctl is-active --quiet pgbouncer 2>/dev/null || systemctl reload pgbouncer");
     }
 
     /** Replaces the configuration with which the stopped agent will fill an empty DCS. */
     void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
-        AsUser.Result result = SetupCommand.postgres()
+        AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         "umask 077 && cat >\"$1.new\" && sync \"$1.new\" && mv \"$1.new\" \"$1\" && sync \"${1%/*}\"",
                         Json.spaced(document).getBytes(StandardCharsets.UTF_8), dataDir + "/patroni.dynamic.json");

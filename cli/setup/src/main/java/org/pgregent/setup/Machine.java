@@ -107,11 +107,11 @@ final class Machine {
         this.node = new Node(
                 options.name.isPresent()
                         ? options.name.get()
-                        : SetupCommand.execute("uname", "-n").split("\\.")[0],
+                        : LocalMachine.execute("uname", "-n").split("\\.")[0],
                 options.address.isPresent() ? options.address.get() : addressTowards(other),
                 options.port,
                 witness);
-        if (!SetupCommand.postgres().can("-w", options.base.toAbsolutePath())) {
+        if (!LocalMachine.postgres().can("-w", options.base.toAbsolutePath())) {
             throw new SetupException("the user postgres may not write to " + options.base
                     + ": create that directory and chown it to postgres");
         }
@@ -130,7 +130,7 @@ final class Machine {
 
     private static void requireService() throws SetupException, InterruptedException {
         try {
-            if (SetupCommand.execute("systemctl", "show", "--property=LoadState", "pgregent")
+            if (LocalMachine.execute("systemctl", "show", "--property=LoadState", "pgregent")
                     .endsWith("=loaded")) {
                 return;
             }
@@ -273,7 +273,7 @@ final class Machine {
             if (debian.isPresent()) {
                 debian.get().disable();
             }
-            SetupCommand.execute("setsid", "--wait", "systemctl", "enable", "--now", "pgregent");
+            LocalMachine.execute("setsid", "--wait", "systemctl", "enable", "--now", "pgregent");
         } catch (IOException e) {
             throw new SetupException(
                     e.getMessage() + ". The configuration in " + configDir + " is complete: remove the cause"

@@ -23,7 +23,6 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlText;
-import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.config.PoolerSettings;
@@ -92,7 +91,7 @@ final class NodeFiles {
 
     /** Returns the files' contents by name. The agent's own file is last, because it cannot start without that. */
     static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
-            throws CtlException {
+            throws IOException {
         ServerList servers = ServerList.parse(install.servers());
         Map<String, String> files = keysAndServers(key, install);
         files.put(
@@ -105,7 +104,7 @@ final class NodeFiles {
     }
 
     /** Returns the files that nobody edits. */
-    static Map<String, String> keysAndServers(PrivateKey key, Channel.Install install) throws CtlException {
+    static Map<String, String> keysAndServers(PrivateKey key, Channel.Install install) throws IOException {
         Map<String, String> files = new LinkedHashMap<>();
         files.put(CA_CERTIFICATE, install.caCertificate());
         if (!install.caKey().isEmpty()) {

@@ -25,7 +25,6 @@ import org.pgregent.config.source.YamlEdit;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.RecoveryNotice;
-import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
@@ -107,10 +106,10 @@ final class NodeRotation {
     private final List<String> memberAddresses = new ArrayList<>();
     private Optional<ClusterSettings> settings = Optional.empty();
 
-    NodeRotation(Path configDir, ClientConfig config) throws IOException, GeneralSecurityException, CtlException {
+    NodeRotation(Path configDir, ClientConfig config) throws IOException, GeneralSecurityException {
         this.configDir = configDir;
         this.config = config;
-        String name = SetupCommand.text(config, "name");
+        String name = LocalMachine.text(config, "name");
         ServerList known = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
         this.knownServers =
                 known.servers().stream().map(ServerList.Server::name).toList();
@@ -132,7 +131,7 @@ final class NodeRotation {
     }
 
     /** Computes the new files, so that a problem with them is found before anything is stopped. */
-    void prepare(Channel.Install install) throws IOException, ConfigException, CtlException {
+    void prepare(Channel.Install install) throws IOException, ConfigException {
         ClusterSettings next = install.settings();
         ServerList servers = ServerList.parse(install.servers());
         settings = Optional.of(next);
@@ -215,7 +214,7 @@ final class NodeRotation {
                 }
             }
             case AWAIT_PAUSE -> awaitPause();
-            case STOP_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
+            case STOP_AGENT -> LocalMachine.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
             case ERASE_QUORUM -> {
                 RecoveryRecords.of(config).forgetInterrupted(quorumSecret());
                 eraseQuorum(config, config.stateDir());
@@ -231,7 +230,7 @@ final class NodeRotation {
                     passwords().setPasswords();
                 }
             }
-            case START_AGENT -> SetupCommand.execute("setsid", "--wait", "systemctl", "start", "pgregent");
+            case START_AGENT -> LocalMachine.execute("setsid", "--wait", "systemctl", "start", "pgregent");
             case END_SESSIONS -> endSessions(PasswordChange.Poolers.valueOf(request.argument()));
             case FINISH -> {}
         }
@@ -239,7 +238,7 @@ final class NodeRotation {
     }
 
     private String quorumSecret() throws SetupException {
-        return SetupCommand.text(config, "zookeeper.embedded.secret");
+        return LocalMachine.text(config, "zookeeper.embedded.secret");
     }
 
     /** A new secret would void the notice that keeps this node from becoming a second primary. */
@@ -324,8 +323,8 @@ final class NodeRotation {
 
     /** The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory, they also forget the members and floors, which an intruder may have planted. */
     static void eraseQuorum(ClientConfig config, Optional<Path> stateDir) throws IOException, InterruptedException {
-        String dataDir = SetupCommand.text(config, "zookeeper.embedded.data_dir");
-        AsUser.Result result = SetupCommand.postgres()
+        String dataDir = LocalMachine.text(config, "zookeeper.embedded.data_dir");
+        AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         ERASE_QUORUM,
                         new byte[0],

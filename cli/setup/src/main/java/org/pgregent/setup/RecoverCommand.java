@@ -70,13 +70,13 @@ public final class RecoverCommand extends SetupCommand {
     @Override
     void run() throws IOException, ConfigException, CtlException, PostgresException, InterruptedException {
         ClientConfig config = config();
-        String name = text(config, "name");
+        String name = LocalMachine.text(config, "name");
         requirePromotable(config, name);
         ServerList servers = ServerList.parse(Files.readString(configDir.resolve(ServerList.FILE)));
         ServerList.Server own = servers.find(name)
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE));
         LocalServer server = new LocalServer(config);
-        Evidence evidence = Evidence.of(Json.object(postgres()
+        Evidence evidence = Evidence.of(Json.object(LocalMachine.postgres()
                         .run(List.of("cat", config.stateDir().orElseThrow() + "/evidence"), new byte[0])
                         .output())
                 .orElse(Map.of()));
@@ -92,8 +92,8 @@ public final class RecoverCommand extends SetupCommand {
 
         Terminal terminal = Terminal.ofProcess();
         RecoveryRecords records = RecoveryRecords.of(config);
-        List<QuorumRecovery> history = new ArrayList<>(records.history(text(config, SECRET)));
-        records.removal(text(config, SECRET))
+        List<QuorumRecovery> history = new ArrayList<>(records.history(LocalMachine.text(config, SECRET)));
+        records.removal(LocalMachine.text(config, SECRET))
                 .ifPresent(notice -> terminal.println(
                         "The cluster was ALREADY RECOVERED on %s at %s. Go on only if that cluster is lost too."
                                 .formatted(notice.survivor(), notice.time())));
@@ -110,7 +110,7 @@ public final class RecoverCommand extends SetupCommand {
         confirm(config, server, terminal, evidence, others.keySet());
         requireAlone(config, others);
 
-        execute("setsid", "--wait", "systemctl", "stop", "pgregent");
+        LocalMachine.execute("setsid", "--wait", "systemctl", "stop", "pgregent");
         server.stop();
         boolean distrusts = withoutArchive && !server.dynamicConfiguration().isEmpty();
         if (distrusts) {
@@ -120,7 +120,7 @@ public final class RecoverCommand extends SetupCommand {
         allowWrites(config, server, held);
         // The notice goes first, because nobody can sign it once the former secret is gone.
         RecoveryNotice notice = RecoveryProof.sign(
-                text(config, SECRET),
+                LocalMachine.text(config, SECRET),
                 new NodeName(name),
                 own.id(),
                 Instant.now().truncatedTo(ChronoUnit.SECONDS));
@@ -133,7 +133,7 @@ public final class RecoverCommand extends SetupCommand {
         }
         NodeFiles.replace(
                 configDir.resolve(ServerList.FILE), new ServerList(1, servers.highestId(), List.of(own)).text());
-        execute("setsid", "--wait", "systemctl", "start", "pgregent");
+        LocalMachine.execute("setsid", "--wait", "systemctl", "start", "pgregent");
         awaitPrimary(server);
         data.report();
         terminal.println(
@@ -148,7 +148,7 @@ public final class RecoverCommand extends SetupCommand {
 
     private static void requirePromotable(ClientConfig config, String name) throws SetupException {
         if (config.flag("regent.witness")
-                || Files.notExists(Path.of(text(config, "postgresql.data_dir"), "global/pg_control"))) {
+                || Files.notExists(Path.of(LocalMachine.text(config, "postgresql.data_dir"), "global/pg_control"))) {
             throw new SetupException(
                     name + " has no database: run this command on a node that has, or use 'regent init --from-backup'");
         }
@@ -167,7 +167,7 @@ public final class RecoverCommand extends SetupCommand {
             throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(program));
         command.add(config.stateDir().orElseThrow().resolve(GenerationFile.WORK).toString());
-        return postgres().run(command, new byte[0]).code() == 0;
+        return LocalMachine.postgres().run(command, new byte[0]).code() == 0;
     }
 
     private static void allowWrites(ClientConfig config, LocalServer server, boolean held)
@@ -206,8 +206,8 @@ public final class RecoverCommand extends SetupCommand {
 
     private static void requireAlone(ClientConfig config, Map<String, String> others)
             throws SetupException, ConfigException {
-        int port =
-                HostPort.parse(text(config, "postgresql.connect_address"), 5432).port();
+        int port = HostPort.parse(LocalMachine.text(config, "postgresql.connect_address"), 5432)
+                .port();
         Map<String, CompletableFuture<Boolean>> answers = new TreeMap<>();
         others.forEach((name, host) -> Stream.of(port, Node.REST_PORT, ServerList.PORTS.get(2))
                 .forEach(each -> answers.put(
@@ -253,7 +253,7 @@ public final class RecoverCommand extends SetupCommand {
             terminal.println("Maintenance mode and " + STRICT
                     + " will be off, because either would keep one node from accepting writes.");
         }
-        String scope = text(config, "scope");
+        String scope = LocalMachine.text(config, "scope");
         if (!terminal.prompt(
                         "Are " + others + " switched off, and will they stay off? Then type the cluster's name",
                         Optional.empty())

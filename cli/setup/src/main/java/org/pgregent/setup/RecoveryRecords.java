@@ -22,7 +22,7 @@ record RecoveryRecords(Path directory) {
             """;
 
     static RecoveryRecords of(ClientConfig config) throws SetupException {
-        return new RecoveryRecords(Path.of(SetupCommand.text(config, "zookeeper.embedded.data_dir")));
+        return new RecoveryRecords(Path.of(LocalMachine.text(config, "zookeeper.embedded.data_dir")));
     }
 
     /**
@@ -56,7 +56,7 @@ record RecoveryRecords(Path directory) {
     void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
         byte[] text = RecoveryJson.text(history).getBytes(StandardCharsets.UTF_8);
         AsUser.Result result =
-                SetupCommand.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);
+                LocalMachine.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);
         if (result.code() != 0) {
             throw new SetupException("cannot write " + directory.resolve(RecoveryJson.HISTORY_FILE) + " ("
                     + result.output().strip() + "): correct that, and repeat this command");
@@ -69,7 +69,7 @@ record RecoveryRecords(Path directory) {
         if (Files.notExists(file)) {
             return Optional.empty();
         }
-        Optional<T> content = parser.apply(SetupCommand.postgres()
+        Optional<T> content = parser.apply(LocalMachine.postgres()
                 .run(List.of("cat", file.toString()), new byte[0])
                 .output());
         if (content.isEmpty()) {

@@ -49,7 +49,7 @@ public final class RenewCommand extends SetupCommand {
             QuorumAdmin quorum = new QuorumAdmin(connector, configDir);
             if (isWanted(own)) {
                 X509Certificate renewed = witness && !Files.exists(configDir.resolve(NodeFiles.CA_KEY))
-                        ? fetch(quorum, text(config, "name"), own)
+                        ? fetch(quorum, LocalMachine.text(config, "name"), own)
                         : Authority.read(configDir).renew(own);
                 NodeFiles.replace(configDir.resolve(NodeFiles.CERTIFICATE), Authority.pem(renewed));
                 own = renewed;
@@ -89,7 +89,8 @@ public final class RenewCommand extends SetupCommand {
                     renewWitness(quorum, server);
                 }
             } catch (IOException | GeneralSecurityException e) {
-                System.err.println("Warning: the certificate of " + server.name() + " was not renewed: " + describe(e));
+                System.err.println("Warning: the certificate of " + server.name() + " was not renewed: "
+                        + SetupException.describe(e));
             }
         }
     }

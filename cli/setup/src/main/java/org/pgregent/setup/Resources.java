@@ -31,7 +31,7 @@ record Resources(long memory, long disk, boolean statistics) {
                         Files.exists(layout.bin().resolveSibling(directory).resolve("pg_stat_statements.so")));
         // The service has another cgroup than this command.
         long memory = Pattern.compile("=(\\d{1,18})\\b")
-                .matcher(SetupCommand.execute(
+                .matcher(LocalMachine.execute(
                         "systemctl", "show", "--property=MemoryMax,MemoryHigh,EffectiveMemoryMax", "pgregent"))
                 .results()
                 .mapToLong(limit -> Long.parseLong(limit.group(1)))

@@ -73,14 +73,15 @@ public final class RotateCommand extends SetupCommand {
             try {
                 channel.send(new Channel.Hello(
                         token.secret(), own.node(), own.publicKey().getEncoded()));
-                own.prepare(channel.await(Channel.Install.class));
+                own.prepare(channel.await(Channel.Install.class, SetupCommand::show));
                 channel.send(new Channel.Ready());
                 Channel.Perform request;
                 do {
-                    request = channel.await(Channel.Perform.class);
+                    request = channel.await(Channel.Perform.class, SetupCommand::show);
                     channel.send(new Channel.Performed(own.perform(request)));
                 } while (request.step() != NodeRotation.Step.FINISH);
-                System.out.println(channel.await(Channel.Done.class).text());
+                System.out.println(
+                        channel.await(Channel.Done.class, SetupCommand::show).text());
             } catch (IOException e) {
                 channel.fail(Channel.describe(e));
                 throw new SetupException(Channel.describe(e) + "\nTo complete the rotation, repeat 'regent rotate' on "

@@ -108,7 +108,7 @@ final class Rotation {
                 awaitReplay(invitation);
                 rotate(invitation);
             } catch (IOException | CtlException e) {
-                SetupException failure = new SetupException(SetupCommand.describe(e) + ". " + outcome);
+                SetupException failure = new SetupException(SetupException.describe(e) + ". " + outcome);
                 invitation.fail(failure);
                 throw failure;
             }

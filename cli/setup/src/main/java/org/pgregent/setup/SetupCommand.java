@@ -4,10 +4,8 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import java.io.ByteArrayOutputStream;
 import java.io.Console;
-import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
@@ -60,7 +58,7 @@ abstract class SetupCommand implements Callable<Integer> {
                 | CtlException
                 | PostgresException
                 | IllegalArgumentException e) {
-            System.err.println("Error: " + Terminal.harmless(describe(e)));
+            System.err.println("Error: " + Terminal.harmless(SetupException.describe(e)));
             return 1;
         }
     }
@@ -68,12 +66,6 @@ abstract class SetupCommand implements Callable<Integer> {
     abstract void run()
             throws PostgresException, IOException, GeneralSecurityException, ConfigException, CtlException,
                     InterruptedException;
-
-    static String describe(Exception e) {
-        return e instanceof FileSystemException file && file.getReason() == null
-                ? file.getFile() + ": " + e.getClass().getSimpleName()
-                : String.valueOf(e.getMessage());
-    }
 
     static void requireRoot() throws SetupException {
         if (!AsUser.isRunningAsRoot()) {
@@ -93,12 +85,6 @@ abstract class SetupCommand implements Callable<Integer> {
 
     static ClientConfig read(Path configDir) throws ConfigException {
         return ClientConfig.read(Optional.of(configDir), Map.of(), Optional.empty());
-    }
-
-    static String text(ClientConfig config, String key) throws SetupException {
-        return config.text(key)
-                .orElseThrow(() -> new SetupException(
-                        key + " is missing in this node's configuration: set it, because this command needs it"));
     }
 
     /** Reads a token from the terminal without echo, or from standard input. */
@@ -122,22 +108,8 @@ abstract class SetupCommand implements Callable<Integer> {
         return new ClusterConnector(config, Optional.empty(), new HttpMemberApi(config, false), config::connect);
     }
 
-    static AsUser postgres() throws IOException, InterruptedException {
-        return AsUser.named("postgres")
-                .orElseThrow(() -> new SetupException("the user postgres does not exist: install postgresql-common"));
-    }
-
-    /** Runs a program and returns its output. */
-    static String execute(String... command) throws IOException, InterruptedException {
-        Process process = new ProcessBuilder(command)
-                .redirectErrorStream(true)
-                .directory(new File("/"))
-                .start();
-        process.getOutputStream().close();
-        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
-        if (process.waitFor() != 0) {
-            throw new SetupException("'" + String.join(" ", command) + "' failed: " + output);
-        }
-        return output;
+    /** Prints a line that another machine has sent. */
+    static void show(String line) {
+        System.out.println(Terminal.harmless(line));
     }
 }

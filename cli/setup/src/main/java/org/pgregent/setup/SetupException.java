@@ -1,6 +1,7 @@
 package org.pgregent.setup;
 
 import java.io.IOException;
+import java.nio.file.FileSystemException;
 
 /** An expected failure. Its message names the remedy and is shown without a stack trace. */
 final class SetupException extends IOException {
@@ -8,5 +9,11 @@ final class SetupException extends IOException {
 
     SetupException(String message) {
         super(message);
+    }
+
+    static String describe(Exception e) {
+        return e instanceof FileSystemException file && file.getReason() == null
+                ? file.getFile() + ": " + e.getClass().getSimpleName()
+                : String.valueOf(e.getMessage());
     }
 }

@@ -102,7 +102,7 @@ final class SurvivorData {
         if (Files.notExists(file)) {
             return Optional.empty();
         }
-        AsUser.Result content = SetupCommand.postgres().run(List.of("cat", file.toString()), new byte[0]);
+        AsUser.Result content = LocalMachine.postgres().run(List.of("cat", file.toString()), new byte[0]);
         if (content.code() != 0) {
             throw new SetupException(file + " is unreadable: give it to the user postgres, or delete it");
         }
@@ -118,7 +118,7 @@ final class SurvivorData {
     }
 
     private void fetch(BackupSettings backup, LocalWal.End from) throws IOException, InterruptedException {
-        List<String> program = backup.program(config.stateDir().orElseThrow(), SetupCommand.text(config, "scope"));
+        List<String> program = backup.program(config.stateDir().orElseThrow(), LocalMachine.text(config, "scope"));
         ArchiveCatchUp catchUp = new ArchiveCatchUp(wal, program, terminal::println);
         archive = Optional.of(catchUp);
         Runtime.getRuntime().addShutdownHook(new Thread(() -> discard(catchUp)));

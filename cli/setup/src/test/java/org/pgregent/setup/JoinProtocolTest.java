@@ -145,7 +145,7 @@ class JoinProtocolTest {
                             invitation.token().secret(), new Node("stolen", "10.0.0.3", 5432, false), new byte[0]))) {
                 try (Channel channel = Channel.connect(invitation.token())) {
                     channel.send(message);
-                    assertThatThrownBy(() -> channel.await(Channel.Install.class))
+                    assertThatThrownBy(() -> channel.await(Channel.Install.class, SetupCommand::show))
                             .isInstanceOf(SetupException.class);
                 }
             }

@@ -67,8 +67,12 @@ public final class QuorumAdmin {
             return own;
         }
         seen = Expect.at(entry.get().version());
-        ServerList stored = ServerList.parse(entry.get().text());
-        return stored.version() > own.version() ? stored : own;
+        try {
+            ServerList stored = ServerList.parse(entry.get().text());
+            return stored.version() > own.version() ? stored : own;
+        } catch (IOException e) {
+            throw new CtlException("the DCS key " + KEY + " is invalid: " + e.getMessage(), e);
+        }
     }
 
     /** Brings this node's file and the quorum up to the newest list, and returns that list. */

@@ -1,5 +1,6 @@
 package org.pgregent.ctl.client;
 
+import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -40,7 +41,7 @@ public record ServerList(long version, int highestId, List<Server> servers) {
     }
 
     /** Reads a list. Only the recognized values are kept, so text from the DCS cannot add other settings to a node. */
-    public static ServerList parse(String text) throws CtlException {
+    public static ServerList parse(String text) throws IOException {
         Matcher version = VERSION.matcher(text);
         List<Server> servers = SERVER.matcher(text)
                 .results()
@@ -51,7 +52,7 @@ public record ServerList(long version, int highestId, List<Server> servers) {
                         line.group(4) != null))
                 .toList();
         if (!version.find() || servers.isEmpty()) {
-            throw new CtlException(
+            throw new IOException(
                     FILE + " lacks servers_version or servers, one per line: copy the file from another node");
         }
         Matcher highestId = HIGHEST_ID.matcher(text);
