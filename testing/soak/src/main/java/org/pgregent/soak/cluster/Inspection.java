@@ -11,10 +11,13 @@ import org.pgregent.soak.machine.Machine;
 /** The checks that follow each step, when the cluster has reported that it is healthy. */
 public final class Inspection {
 
-    /** Prints the agent's start, the creation of its state directory, and a number for each {@link Growth.Resource}. */
+    /**
+     * Prints the agent's start, the creation of its state directory, and a number for each {@link Growth.Resource}. A
+     * machine that has joined again after an upgrade also has the unused state directory of the old version.
+     */
     private static final String MEASURE = """
             cd /proc/$(systemctl show --value -p MainPID pgregent)
-            state=$(echo /var/lib/postgresql/*/.ha.regent)
+            state=$(dirname $(ls -t /var/lib/postgresql/*/.ha.regent/evidence | head -1))
             cut -d' ' -f22 stat; stat -c %W $state
             awk '/^VmRSS/ { print int($2 / 1024) }' status; ls task | wc -l; ls fd | wc -l
             find $state -ignore_readdir_race -name copy -prune -o -name drill -prune -o -printf '%k\\n' |
