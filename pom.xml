@@ -31,6 +31,7 @@
     <module>client/spring-boot-starter</module>
     <module>config</module>
     <module>operations/runtime</module>
+    <module>operations/provisioning</module>
     <module>rest-api</module>
     <module>cli/ctl</module>
     <module>cli/setup</module>
@@ -209,6 +210,11 @@
         <artifactId>pgregent-rest-api</artifactId>
         <version>${project.version}</version>
         <type>test-jar</type>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-provisioning</artifactId>
+        <version>${project.version}</version>
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>

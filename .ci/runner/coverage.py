@@ -15,7 +15,8 @@ from .catalog import ROOT, Mistake
 VERSION = "0.8.14"
 OUTPUT = os.path.join(ROOT, "target", "coverage")
 NOT_SHIPPED = ("testing/soak", "examples/", "bom/")
-HOLD_DATA = ("host", "pg-adapter", "operations/runtime", "cli/setup", "dcs-zookeeper", "ha-core", "rest-api", "cli/ctl", "launcher/agent")
+HOLD_DATA = ("host", "pg-adapter", "operations/runtime", "operations/provisioning",
+             "cli/setup", "dcs-zookeeper", "ha-core", "rest-api", "cli/ctl", "launcher/agent")
 # Calls and decisions that delete or replace something, as far as their names tell.
 DESTRUCTIVE = re.compile(r"""
     Files\.(delete|move) | "rm[ "] | "-delete" | \bDROP\b | pg_drop_

@@ -5,14 +5,16 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.config.ServerList;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.HttpMemberApi;
 import org.pgregent.ctl.client.Poolers;
-import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.operations.provisioning.ClusterSettings;
+import org.pgregent.operations.provisioning.NodeFiles;
 import org.pgregent.pg.config.PoolerSettings;
 
 /** The text with which {@code init}, {@code invite} and {@code join} end: what runs, and how to connect to it. */

@@ -20,6 +20,11 @@ import org.pgregent.config.schema.Secrets;
 import org.pgregent.config.source.YamlDocument;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
+import org.pgregent.operations.provisioning.ClusterSettings;
+import org.pgregent.operations.provisioning.LocalMachine;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.NodeFiles;
+import org.pgregent.operations.provisioning.SetupException;
 import org.pgregent.pg.sql.LocalSql;
 
 /** A PostgreSQL server that Debian's tools manage, such as {@code 15/main}, which installing PostgreSQL creates. */

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.StateDirectory;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.source.ConfigSource;
@@ -14,10 +15,15 @@ import org.pgregent.core.cluster.RecoveryProof;
 import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
+import org.pgregent.operations.provisioning.LocalMachine;
+import org.pgregent.operations.provisioning.LocalServer;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.NodeFiles;
+import org.pgregent.operations.provisioning.RecoveryRecords;
+import org.pgregent.operations.provisioning.SetupException;
 
 /**
  * A stopped node on a machine that is to join a cluster. It is erased only if that cluster was recovered without it,

@@ -20,6 +20,10 @@ import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.source.ConfigSource;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.operations.provisioning.LocalMachine;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.NodeFiles;
+import org.pgregent.operations.provisioning.SetupException;
 import picocli.CommandLine.Option;
 
 /**

@@ -7,6 +7,8 @@ import java.util.TreeMap;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Poolers;
 import org.pgregent.operations.pooler.IncludedPooler;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.SetupException;
 import org.pgregent.pg.config.PgBouncerVersion;
 import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Option;

@@ -1,11 +1,11 @@
 package org.pgregent.setup;
 
 import java.io.IOException;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.QuorumAdmin;
-import org.pgregent.ctl.client.ServerList;
 import picocli.CommandLine.Command;
 
 @Command(

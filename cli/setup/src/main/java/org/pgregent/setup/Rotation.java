@@ -16,16 +16,27 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.QuorumAdmin;
-import org.pgregent.ctl.client.ServerList;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.setup.NodeRotation.Step;
-import org.pgregent.setup.PasswordChange.Poolers;
+import org.pgregent.operations.provisioning.Authority;
+import org.pgregent.operations.provisioning.Channel;
+import org.pgregent.operations.provisioning.ClusterSettings;
+import org.pgregent.operations.provisioning.ExposedBackups;
+import org.pgregent.operations.provisioning.LocalServer;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.NodeFiles;
+import org.pgregent.operations.provisioning.NodeRotation;
+import org.pgregent.operations.provisioning.NodeRotation.Step;
+import org.pgregent.operations.provisioning.PasswordChange.Poolers;
+import org.pgregent.operations.provisioning.PendingRotation;
+import org.pgregent.operations.provisioning.ServerState;
+import org.pgregent.operations.provisioning.SetupException;
 
 /** Directs a rotation from the machine on which the operator has begun it. ADR 20 explains the order of its steps. */
 final class Rotation {

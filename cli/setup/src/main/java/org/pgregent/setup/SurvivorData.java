@@ -23,6 +23,9 @@ import org.pgregent.host.AsUser;
 import org.pgregent.operations.backup.ArchiveCatchUp;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.LocalWal;
+import org.pgregent.operations.provisioning.LocalMachine;
+import org.pgregent.operations.provisioning.LocalServer;
+import org.pgregent.operations.provisioning.SetupException;
 import org.pgregent.pg.config.BackupSettings;
 
 /** Completes the node's WAL from the archive for {@code regent recover}, and says what the data contains. */

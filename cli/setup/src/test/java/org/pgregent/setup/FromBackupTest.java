@@ -11,6 +11,7 @@ import org.junit.jupiter.api.Test;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.operations.backup.BackupCatalog;
+import org.pgregent.operations.provisioning.InheritedSettings;
 
 class FromBackupTest {
     private static final DynamicConfig LOST = new DynamicConfig(Map.of(

@@ -21,9 +21,16 @@ import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLContext;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
-import org.pgregent.ctl.client.ServerList;
+import org.pgregent.config.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.Scratch;
+import org.pgregent.operations.provisioning.Authority;
+import org.pgregent.operations.provisioning.Channel;
+import org.pgregent.operations.provisioning.ClusterSettings;
+import org.pgregent.operations.provisioning.Node;
+import org.pgregent.operations.provisioning.NodeRotation;
+import org.pgregent.operations.provisioning.SetupException;
+import org.pgregent.operations.provisioning.Token;
 
 class JoinProtocolTest {
 

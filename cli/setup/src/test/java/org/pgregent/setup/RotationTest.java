@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.pgregent.operations.provisioning.ServerState;
+import org.pgregent.operations.provisioning.SetupException;
 
 class RotationTest {
 

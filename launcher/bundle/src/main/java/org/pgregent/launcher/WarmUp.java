@@ -32,7 +32,7 @@ import org.pgregent.host.Jvm;
 import org.pgregent.host.Scratch;
 import org.pgregent.host.net.HttpClients;
 import org.pgregent.launcher.run.Node;
-import org.pgregent.setup.LoopbackCertificate;
+import org.pgregent.operations.provisioning.LoopbackCertificate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import picocli.CommandLine.Command;

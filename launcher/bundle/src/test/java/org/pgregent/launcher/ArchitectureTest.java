@@ -27,6 +27,7 @@ import org.pgregent.config.LauncherConfig;
 import org.pgregent.ctl.CtlMain;
 import org.pgregent.host.Jvm;
 import org.pgregent.operations.backup.Backups;
+import org.pgregent.operations.provisioning.Authority;
 import org.pgregent.rest.RestApi;
 import org.pgregent.setup.InitCommand;
 
@@ -39,6 +40,7 @@ class ArchitectureTest {
             Backups.class,
             RestApi.class,
             PgRegent.class,
+            Authority.class,
             CtlMain.class,
             InitCommand.class,
             Main.class);
@@ -64,6 +66,7 @@ class ArchitectureTest {
     private static final String HEALTH = OPERATIONS + ".health";
     private static final String BACKUP = OPERATIONS + ".backup";
     private static final String GENERATION = OPERATIONS + ".generation";
+    private static final String PROVISIONING = OPERATIONS + ".provisioning";
     private static final String POOLER = OPERATIONS + ".pooler";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
@@ -77,7 +80,8 @@ class ArchitectureTest {
             entry(PLUGIN, List.of(SCHEMA)),
             entry(SOURCE, List.of(SCHEMA, PLUGIN)),
             entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN)),
-            // Packages of the module operations/runtime.
+            // Packages of the modules in operations/.
+            entry(PROVISIONING, List.of(CONFIG, SCHEMA, SOURCE, BACKUP)),
             entry(BACKUP, List.of()),
             entry(GENERATION, List.of(BACKUP)),
             entry(POOLER, List.of()),
@@ -94,7 +98,7 @@ class ArchitectureTest {
             entry(
                     CTL,
                     List.of(BACKUP, CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
-            entry(SETUP, List.of(BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
+            entry(SETUP, List.of(PROVISIONING, BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
             // Packages of the module launcher/agent.
             entry(
                     RUN,

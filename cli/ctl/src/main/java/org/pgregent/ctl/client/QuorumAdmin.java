@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.config.ClientConfig;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.security.SecureRandom;
 import java.util.HexFormat;
@@ -6,14 +6,14 @@ import org.pgregent.config.ClientConfig;
 import org.postgresql.util.PasswordUtil;
 
 /** The settings and secrets that all nodes share. */
-record ClusterSettings(
+public record ClusterSettings(
         String scope, int postgresVersion, String quorumSecret, User rest, User superuser, User replication) {
 
-    record User(String name, String password) {
+    public record User(String name, String password) {
         private static final User NONE = new User("", "");
 
         /** Returns the SCRAM verifier. SQL text must not have the password, because pg_stat_activity shows it. */
-        String verifier() {
+        public String verifier() {
             return PasswordUtil.encodeScramSha256(password.toCharArray());
         }
 
@@ -25,7 +25,7 @@ record ClusterSettings(
     }
 
     /** Generates the secrets. An adopted database gets new roles, so that no existing password changes. */
-    static ClusterSettings generate(String scope, int postgresVersion, boolean adopted) {
+    public static ClusterSettings generate(String scope, int postgresVersion, boolean adopted) {
         Node.requireName("cluster name", scope);
         return new ClusterSettings(
                 scope,
@@ -37,7 +37,7 @@ record ClusterSettings(
     }
 
     /** Reads the settings of a database node. */
-    static ClusterSettings read(ClientConfig config, int postgresVersion) throws SetupException {
+    public static ClusterSettings read(ClientConfig config, int postgresVersion) throws SetupException {
         return new ClusterSettings(
                 LocalMachine.text(config, "scope"),
                 postgresVersion,
@@ -52,7 +52,7 @@ record ClusterSettings(
                 LocalMachine.text(config, section + ".username"), LocalMachine.text(config, section + ".password"));
     }
 
-    ClusterSettings withNewSecrets() {
+    public ClusterSettings withNewSecrets() {
         return new ClusterSettings(
                 scope,
                 postgresVersion,
@@ -62,7 +62,7 @@ record ClusterSettings(
                 new User(replication.name, secret()));
     }
 
-    static String secret() {
+    public static String secret() {
         byte[] bytes = new byte[20];
         new SecureRandom().nextBytes(bytes);
         return HexFormat.of().formatHex(bytes);

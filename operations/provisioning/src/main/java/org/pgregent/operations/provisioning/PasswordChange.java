@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.time.Duration;
@@ -15,7 +15,7 @@ import org.pgregent.pg.sql.PoolerPassword;
  *
  * @param members the IP addresses of the machines that remain in the cluster
  */
-record PasswordChange(LocalServer server, ClusterSettings next, List<String> members) {
+public record PasswordChange(LocalServer server, ClusterSettings next, List<String> members) {
 
     /** The password of this role is derived from the superuser's. */
     private static final String POOLER = PoolerPassword.ROLE;
@@ -73,7 +73,7 @@ record PasswordChange(LocalServer server, ClusterSettings next, List<String> mem
             """;
 
     /** While the agents are stopped, the members' poolers cannot get their new password, and need their sessions. */
-    enum Poolers {
+    public enum Poolers {
         KEEP,
         DISCONNECT
     }

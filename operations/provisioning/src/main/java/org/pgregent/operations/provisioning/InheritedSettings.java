@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.util.ArrayList;
 import java.util.Collections;
@@ -18,7 +18,7 @@ import org.pgregent.pg.config.PoolerSettings;
  * @param kept without PostgreSQL's parameters and rules
  * @param dropped the full names of the other keys
  */
-record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
+public record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
 
     private static final String STRICT = "synchronous_mode_strict";
 
@@ -30,7 +30,7 @@ record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
     private static final Pattern KEPT_IN_POSTGRESQL =
             Pattern.compile("use_slots|use_pg_rewind|remove_data_directory_on_\\w+");
 
-    /** {@link FromBackup} decides about these, and reports on them. */
+    /** The command decides about these, and reports on them. */
     private static final Set<String> HANDLED_ELSEWHERE = Set.of(
             "postgresql",
             PoolerSettings.KEY,
@@ -40,7 +40,7 @@ record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
             "postgresql." + BackupSettings.KEY);
 
     /** @param hasStandbys whether the new cluster has more than one database node */
-    static InheritedSettings of(DynamicConfig lost, boolean hasStandbys) {
+    public static InheritedSettings of(DynamicConfig lost, boolean hasStandbys) {
         List<String> dropped = new ArrayList<>();
         Map<String, Object> kept = select(lost.document(), KEPT, "", dropped);
         kept.put("postgresql", select(lost.section("postgresql"), KEPT_IN_POSTGRESQL, "postgresql.", dropped));
@@ -64,7 +64,7 @@ record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
         return kept;
     }
 
-    boolean hasSlots() {
+    public boolean hasSlots() {
         return !Collections.disjoint(kept.keySet(), Set.of("slots", "permanent_slots", "permanent_replication_slots"));
     }
 }

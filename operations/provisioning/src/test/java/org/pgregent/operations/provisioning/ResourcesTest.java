@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import static org.assertj.core.api.Assertions.assertThat;
 

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.util.Map;
@@ -7,7 +7,7 @@ import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.pg.config.BackupSettings;
 
 /** Withdraws the trust in the backup repository, whose keys neither a rotation nor a recovery can replace. */
-final class ExposedBackups {
+public final class ExposedBackups {
 
     private ExposedBackups() {}
 
@@ -15,7 +15,7 @@ final class ExposedBackups {
      * Changes the configuration with which the stopped agent will fill the new DCS, where a thief cannot undo it. It
      * also does so without a repository, because a thief could have disabled the backups.
      */
-    static void distrust(LocalServer server) throws IOException, InterruptedException {
+    public static void distrust(LocalServer server) throws IOException, InterruptedException {
         Map<String, Object> dynamic = server.dynamicConfiguration();
         if (dynamic.isEmpty()) {
             throw new SetupException(
@@ -27,7 +27,7 @@ final class ExposedBackups {
                 DynamicPatch.applied(new DynamicConfig(dynamic), patch).document());
     }
 
-    static String advice(Map<String, Object> dynamic) {
+    public static String advice(Map<String, Object> dynamic) {
         if (BackupSettings.of(new DynamicConfig(dynamic).section("postgresql")).isEmpty()) {
             return "If you have backups or a WAL archive of your own, their keys are still to be changed.";
         }

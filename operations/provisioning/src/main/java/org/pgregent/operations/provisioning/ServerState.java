@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -10,7 +10,7 @@ import java.util.Objects;
  *
  * @param detail the timeline of a running server, or the command that starts a stopped one
  */
-record ServerState(Kind kind, String detail) {
+public record ServerState(Kind kind, String detail) {
 
     enum Kind {
         PRIMARY,
@@ -22,7 +22,7 @@ record ServerState(Kind kind, String detail) {
         WITNESS
     }
 
-    static ServerState parse(String text) throws SetupException {
+    public static ServerState parse(String text) throws SetupException {
         for (Kind kind : Kind.values()) {
             if (text.startsWith(kind + " ")) {
                 return new ServerState(kind, text.substring(kind.name().length() + 1));
@@ -42,7 +42,7 @@ record ServerState(Kind kind, String detail) {
     }
 
     /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
-    static void requireOnePrimary(Map<String, ServerState> states) throws SetupException {
+    public static void requireOnePrimary(Map<String, ServerState> states) throws SetupException {
         List<String> held = named(states, Kind.BETWEEN_GENERATIONS);
         if (!held.isEmpty()) {
             throw new SetupException("an upgrade or a restore keeps PostgreSQL stopped on " + String.join(", ", held)

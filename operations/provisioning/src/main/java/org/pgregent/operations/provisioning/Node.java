@@ -1,18 +1,18 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.bouncycastle.util.IPAddress;
-import org.pgregent.ctl.client.ServerList;
+import org.pgregent.config.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 
 /** A machine of the cluster. {@code port} is PostgreSQL's; a witness does not use it. */
-record Node(String name, String address, int port, boolean witness) {
+public record Node(String name, String address, int port, boolean witness) {
 
-    static final int REST_PORT = 8008;
+    public static final int REST_PORT = 8008;
 
-    Node {
+    public Node {
         requireName("node name", name);
         if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}")
                 || new HostPort(address, port).isWildcard()
@@ -38,14 +38,14 @@ record Node(String name, String address, int port, boolean witness) {
     }
 
     /** Returns the addresses at which the node will listen. */
-    List<HostPort> endpoints() {
+    public List<HostPort> endpoints() {
         return Stream.concat(witness ? Stream.empty() : Stream.of(port, REST_PORT), ServerList.PORTS.stream())
                 .map(this::at)
                 .toList();
     }
 
     /** Returns the first server list of a cluster that consists of these nodes. */
-    static ServerList serversOf(List<Node> nodes) {
+    public static ServerList serversOf(List<Node> nodes) {
         List<ServerList.Server> servers = new ArrayList<>();
         for (Node node : nodes) {
             servers.add(new ServerList.Server(
@@ -55,7 +55,7 @@ record Node(String name, String address, int port, boolean witness) {
     }
 
     /** Rejects this node if its name or its address is in the list. */
-    void requireNewIn(ServerList list) throws SetupException {
+    public void requireNewIn(ServerList list) throws SetupException {
         for (ServerList.Server other : list.servers()) {
             if (other.name().equals(name) || other.address().equals(ServerList.address(address))) {
                 throw new SetupException(name + " (" + address + ") conflicts with the node " + other.name() + " ("

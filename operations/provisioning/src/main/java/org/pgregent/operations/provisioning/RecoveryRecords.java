@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -15,13 +15,13 @@ import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.host.AsUser;
 
 /** The records of {@code regent recover} in a quorum's data directory, which only the user postgres touches. */
-record RecoveryRecords(Path directory) {
+public record RecoveryRecords(Path directory) {
 
     private static final String WRITE = """
             umask 077 && mkdir -p "$1" && cd "$1" && cat >"$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .
             """;
 
-    static RecoveryRecords of(ClientConfig config) throws SetupException {
+    public static RecoveryRecords of(ClientConfig config) throws SetupException {
         return new RecoveryRecords(Path.of(LocalMachine.text(config, "zookeeper.embedded.data_dir")));
     }
 
@@ -29,7 +29,7 @@ record RecoveryRecords(Path directory) {
      * Returns the recoveries that have led to the quorum with this secret, oldest first. One that is signed with it was
      * interrupted, and does not count.
      */
-    List<QuorumRecovery> history(String quorumSecret) throws IOException, InterruptedException {
+    public List<QuorumRecovery> history(String quorumSecret) throws IOException, InterruptedException {
         return recorded().stream()
                 .filter(recovery -> !RecoveryProof.isSignedWith(quorumSecret, recovery.notice()))
                 .toList();
@@ -48,12 +48,12 @@ record RecoveryRecords(Path directory) {
     }
 
     /** Returns the recovery that has replaced the quorum with this secret, if the agent has learned of one. */
-    Optional<RecoveryNotice> removal(String quorumSecret) throws IOException, InterruptedException {
+    public Optional<RecoveryNotice> removal(String quorumSecret) throws IOException, InterruptedException {
         return read(RecoveryJson.REMOVAL_FILE, RecoveryJson::parseNotice)
                 .filter(notice -> RecoveryProof.isSignedWith(quorumSecret, notice));
     }
 
-    void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
+    public void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
         byte[] text = RecoveryJson.text(history).getBytes(StandardCharsets.UTF_8);
         AsUser.Result result =
                 LocalMachine.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);

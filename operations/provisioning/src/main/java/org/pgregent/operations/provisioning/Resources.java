@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -17,14 +17,14 @@ import org.pgregent.pg.config.BackupSettings;
  * @param memory in bytes, or zero if it is unknown; likewise {@code disk}, the free space
  * @param statistics whether pg_stat_statements is installed
  */
-record Resources(long memory, long disk, boolean statistics) {
+public record Resources(long memory, long disk, boolean statistics) {
 
     private static final long MB = 1 << 20;
 
     /** The agent, the pooler and the operating system need about this much. */
     private static final long RESERVED_MB = 256;
 
-    static Resources of(NodeFiles.Layout layout) throws IOException, InterruptedException {
+    public static Resources of(NodeFiles.Layout layout) throws IOException, InterruptedException {
         // Debian's directory, and that of a build from source.
         boolean statistics = Stream.of("lib", "lib/postgresql")
                 .anyMatch(directory ->
@@ -41,13 +41,13 @@ record Resources(long memory, long disk, boolean statistics) {
     }
 
     /** Any node can become the primary, so the settings must suit the smallest. */
-    Resources sharedWith(Resources other) {
+    public Resources sharedWith(Resources other) {
         return new Resources(
                 Math.min(memory, other.memory), Math.min(disk, other.disk), statistics && other.statistics);
     }
 
     /** Returns the parameters of a new cluster. docs/production.md gives the reasons. */
-    SortedMap<String, Object> parameters(boolean tune) {
+    public SortedMap<String, Object> parameters(boolean tune) {
         SortedMap<String, Object> parameters = new TreeMap<>();
         // Without a limit, the slot of a standby that cannot stream fills the disks of all other nodes.
         parameters.put("max_slot_wal_keep_size", disk == 0 ? "10GB" : disk / 4 / MB + "MB");

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.DeserializationFeature;
@@ -35,10 +35,10 @@ import javax.net.ssl.X509TrustManager;
 import org.pgregent.dcs.spi.HostPort;
 
 /** The TLS connection between the inviter and a joining machine. A message is a record's name and its JSON text. */
-final class Channel implements AutoCloseable {
+public final class Channel implements AutoCloseable {
 
     /** The joining machine's first message. It is sent only after the inviter has proved that it has the pinned key. */
-    record Hello(byte[] secret, Node node, byte[] publicKey) {}
+    public record Hello(byte[] secret, Node node, byte[] publicKey) {}
 
     /**
      * The conditions that the joining machine must check. It replies with its {@link Resources}.
@@ -46,10 +46,11 @@ final class Channel implements AutoCloseable {
      * @param pooler that section of the dynamic configuration
      * @param recoveries the runs of {@code regent recover} that have led to the inviter's quorum, as JSON
      */
-    record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler, String recoveries) {}
+    public record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler, String recoveries) {}
 
     /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
-    record Install(ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {
+    public record Install(
+            ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {
         /** Omits the secrets. */
         @Override
         public String toString() {
@@ -58,26 +59,26 @@ final class Channel implements AutoCloseable {
     }
 
     /** Tells the joining machine to keep its files and to start its agent. */
-    record Start() {}
+    public record Start() {}
 
     /** Requests a step of a rotation. */
-    record Perform(NodeRotation.Step step, String argument) {}
+    public record Perform(NodeRotation.Step step, String argument) {}
 
     /** The reply to {@link Perform}. */
-    record Performed(String result) {}
+    public record Performed(String result) {}
 
-    record Progress(String text) {}
+    public record Progress(String text) {}
 
-    record Done(String text) {}
+    public record Done(String text) {}
 
     /** The reply to {@link Install}, {@link Start} and {@link Progress}. */
-    record Ready() {}
+    public record Ready() {}
 
     /** Replaces any message, and ends the conversation. */
     record Failure(String reason) {}
 
     private static final int CONNECT_MILLIS = 5_000;
-    static final int HELLO_MILLIS = 10_000;
+    public static final int HELLO_MILLIS = 10_000;
     private static final int REPLY_MILLIS = 600_000;
     private static final String[] PROTOCOLS = {"TLSv1.3"};
 
@@ -91,11 +92,11 @@ final class Channel implements AutoCloseable {
     private final Socket socket;
     private String progress = "";
 
-    Channel(Socket socket) {
+    public Channel(Socket socket) {
         this.socket = socket;
     }
 
-    static ServerSocket listen(HostPort address, Authority ca) throws GeneralSecurityException, IOException {
+    public static ServerSocket listen(HostPort address, Authority ca) throws GeneralSecurityException, IOException {
         char[] noPassword = {};
         KeyStore store = KeyStore.getInstance("PKCS12");
         store.load(null, null);
@@ -118,7 +119,7 @@ final class Channel implements AutoCloseable {
     }
 
     /** Connects to the inviter. Nothing is sent unless the handshake proves that it has the key that the token pins. */
-    static Channel connect(Token token) throws GeneralSecurityException, IOException {
+    public static Channel connect(Token token) throws GeneralSecurityException, IOException {
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, new TrustManager[] {new PinnedKey(token.pin())}, null);
         Socket plain = new Socket(Proxy.NO_PROXY);
@@ -178,7 +179,7 @@ final class Channel implements AutoCloseable {
     }
 
     /** Returns the certificate that a TLS server presents, even if it has expired. The caller must verify it. */
-    static X509Certificate certificateAt(HostPort server) throws GeneralSecurityException, IOException {
+    public static X509Certificate certificateAt(HostPort server) throws GeneralSecurityException, IOException {
         PinnedKey nobody = new PinnedKey(new byte[0]);
         SSLContext context = SSLContext.getInstance("TLS");
         context.init(null, new TrustManager[] {nobody}, null);
@@ -199,7 +200,7 @@ final class Channel implements AutoCloseable {
     }
 
     /** Checks that a TCP connection to each address is possible. */
-    static void requireReachable(String from, List<HostPort> addresses) throws SetupException {
+    public static void requireReachable(String from, List<HostPort> addresses) throws SetupException {
         for (HostPort address : addresses) {
             try (Socket probe = new Socket(Proxy.NO_PROXY)) {
                 probe.connect(address.resolve(), CONNECT_MILLIS);
@@ -211,25 +212,25 @@ final class Channel implements AutoCloseable {
     }
 
     /** Reads the first message. The caller must close the connection if that takes too long. */
-    Hello receiveHello() throws IOException {
+    public Hello receiveHello() throws IOException {
         Hello hello = receive(Hello.class);
         socket.setSoTimeout(REPLY_MILLIS / 5);
         return hello;
     }
 
-    void send(Record message) throws IOException {
+    public void send(Record message) throws IOException {
         new DataOutputStream(socket.getOutputStream())
                 .writeUTF(message.getClass().getSimpleName() + " " + JSON.writeValueAsString(message));
     }
 
     /** Sends a message and waits for {@link Ready}. */
-    void request(Record message) throws IOException {
+    public void request(Record message) throws IOException {
         send(message);
         receive(Ready.class);
     }
 
     /** Reads the inviter's next message, and meanwhile passes on and confirms its progress reports. */
-    <T extends Record> T await(Class<T> type, Consumer<String> onProgress) throws IOException {
+    public <T extends Record> T await(Class<T> type, Consumer<String> onProgress) throws IOException {
         String message = read();
         for (; is(message, Progress.class); message = read()) {
             String text = parse(message, Progress.class).text();
@@ -242,7 +243,7 @@ final class Channel implements AutoCloseable {
         return parse(message, type);
     }
 
-    <T extends Record> T receive(Class<T> type) throws IOException {
+    public <T extends Record> T receive(Class<T> type) throws IOException {
         return parse(read(), type);
     }
 
@@ -271,7 +272,7 @@ final class Channel implements AutoCloseable {
     }
 
     /** Describes a failure of the conversation. A broken connection's own message is often empty. */
-    static String describe(Exception e) {
+    public static String describe(Exception e) {
         return e instanceof EOFException
                         || e instanceof SocketException
                         || e instanceof SSLException
@@ -281,7 +282,7 @@ final class Channel implements AutoCloseable {
     }
 
     /** Reports the reason to the other machine if possible, and closes the connection. */
-    void fail(String reason) {
+    public void fail(String reason) {
         try {
             send(new Failure(reason));
         } catch (IOException e) {
@@ -290,7 +291,7 @@ final class Channel implements AutoCloseable {
         close();
     }
 
-    String peer() {
+    public String peer() {
         return socket.getInetAddress().getHostAddress();
     }
 

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import static java.util.Map.entry;
 import static org.pgregent.core.cluster.Json.ordered;
@@ -21,21 +21,21 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.stream.Stream;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlText;
-import org.pgregent.ctl.client.ServerList;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.config.PoolerSettings;
 
 /** Generates the files of a node's configuration directory. */
-final class NodeFiles {
+public final class NodeFiles {
 
-    static final String NODE = "node.yml";
-    static final String BOOTSTRAP = "bootstrap.yml";
-    static final String CA_CERTIFICATE = "ca.crt";
-    static final String CA_KEY = "ca.key";
-    static final String CERTIFICATE = "node.crt";
-    static final String KEY = "node.key";
+    public static final String NODE = "node.yml";
+    public static final String BOOTSTRAP = "bootstrap.yml";
+    public static final String CA_CERTIFICATE = "ca.crt";
+    public static final String CA_KEY = "ca.key";
+    public static final String CERTIFICATE = "node.crt";
+    public static final String KEY = "node.key";
 
     /**
      * A node's directories.
@@ -44,8 +44,8 @@ final class NodeFiles {
      * @param base the parent of the agent's other directories
      * @param adopted further settings of the {@code postgresql} section, which describe an existing server
      */
-    record Layout(Path config, Path base, Path bin, Path data, Map<String, Object> adopted) {
-        Path quorum() {
+    public record Layout(Path config, Path base, Path bin, Path data, Map<String, Object> adopted) {
+        public Path quorum() {
             return base.resolve("quorum");
         }
     }
@@ -78,7 +78,7 @@ final class NodeFiles {
 
     private NodeFiles() {}
 
-    static Channel.Install installation(
+    public static Channel.Install installation(
             Node node, PublicKey key, Authority ca, ClusterSettings settings, ServerList servers)
             throws GeneralSecurityException, IOException {
         return new Channel.Install(
@@ -90,7 +90,7 @@ final class NodeFiles {
     }
 
     /** Returns the files' contents by name. The agent's own file is last, because it cannot start without that. */
-    static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
+    public static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
             throws IOException {
         ServerList servers = ServerList.parse(install.servers());
         Map<String, String> files = keysAndServers(key, install);
@@ -167,7 +167,7 @@ final class NodeFiles {
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
      * @param parameters those of a new cluster
      */
-    static String bootstrap(
+    public static String bootstrap(
             ClusterSettings settings,
             Map<String, Object> adopted,
             Map<String, Object> parameters,
@@ -211,7 +211,7 @@ final class NodeFiles {
     }
 
     /** The agents have their own lines in pg_hba.conf, so that restricting the clients does not lock them out. */
-    static List<String> agentRules(ClusterSettings settings) {
+    public static List<String> agentRules(ClusterSettings settings) {
         return List.of(
                 "hostssl all " + settings.superuser().name() + " all scram-sha-256",
                 "hostssl replication " + settings.replication().name() + " all scram-sha-256");
@@ -222,7 +222,7 @@ final class NodeFiles {
     }
 
     /** Creates a file that at first only its owner can read. */
-    static void create(Path file, String content) throws IOException {
+    public static void create(Path file, String content) throws IOException {
         try (FileChannel channel = FileChannel.open(
                 file,
                 Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE, StandardOpenOption.SYNC),
@@ -232,7 +232,7 @@ final class NodeFiles {
     }
 
     /** Replaces a file of the configuration directory atomically and durably. */
-    static void replace(Path file, String content) throws IOException {
+    public static void replace(Path file, String content) throws IOException {
         Path next = file.resolveSibling(file.getFileName() + ".new");
         Files.deleteIfExists(next);
         create(next, content);
@@ -244,7 +244,7 @@ final class NodeFiles {
     }
 
     /** Lets the agent and PostgreSQL read a file, but not change it. */
-    static void shareWithPostgres(Path file) throws IOException {
+    public static void shareWithPostgres(Path file) throws IOException {
         Files.setAttribute(
                 file,
                 "posix:group",

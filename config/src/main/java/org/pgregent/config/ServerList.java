@@ -1,4 +1,4 @@
-package org.pgregent.ctl.client;
+package org.pgregent.config;
 
 import java.io.IOException;
 import java.util.ArrayList;

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.net.InetAddress;
@@ -17,6 +17,7 @@ import java.util.SortedSet;
 import java.util.TreeSet;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.HarmlessSettings;
+import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.ConfigSource;
@@ -25,19 +26,18 @@ import org.pgregent.config.source.YamlEdit;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.RecoveryNotice;
-import org.pgregent.ctl.client.ServerList;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
+import org.pgregent.operations.provisioning.ServerState.Kind;
 import org.pgregent.pg.process.GenerationFile;
-import org.pgregent.setup.ServerState.Kind;
 
 /**
  * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
  * whatever an interrupted one has left.
  */
-final class NodeRotation {
+public final class NodeRotation {
 
-    enum Step {
+    public enum Step {
         /** Returns a {@link ServerState}. */
         CHECK,
         /** Returns the names in this machine's list of servers. */
@@ -106,7 +106,7 @@ final class NodeRotation {
     private final List<String> memberAddresses = new ArrayList<>();
     private Optional<ClusterSettings> settings = Optional.empty();
 
-    NodeRotation(Path configDir, ClientConfig config) throws IOException, GeneralSecurityException {
+    public NodeRotation(Path configDir, ClientConfig config) throws IOException, GeneralSecurityException {
         this.configDir = configDir;
         this.config = config;
         String name = LocalMachine.text(config, "name");
@@ -121,17 +121,17 @@ final class NodeRotation {
         this.server = witness ? Optional.empty() : Optional.of(new LocalServer(config));
     }
 
-    Node node() {
+    public Node node() {
         return node;
     }
 
     /** The private key never leaves this machine. */
-    PublicKey publicKey() {
+    public PublicKey publicKey() {
         return keys.getPublic();
     }
 
     /** Computes the new files, so that a problem with them is found before anything is stopped. */
-    void prepare(Channel.Install install) throws IOException, ConfigException {
+    public void prepare(Channel.Install install) throws IOException, ConfigException {
         ClusterSettings next = install.settings();
         ServerList servers = ServerList.parse(install.servers());
         settings = Optional.of(next);
@@ -166,7 +166,7 @@ final class NodeRotation {
     }
 
     /** Returns the text with the new values, after checking that it means the same otherwise. */
-    static String edited(Path file, String text, Map<String, Object> values) throws SetupException {
+    public static String edited(Path file, String text, Map<String, Object> values) throws SetupException {
         try {
             Document expected = parse(text);
             String edited = text;
@@ -192,7 +192,7 @@ final class NodeRotation {
         return Document.of(YamlDocument.read(text) instanceof Map<?, ?> map ? Document.strings(map) : Map.of(), "");
     }
 
-    String perform(Channel.Perform request) throws IOException, InterruptedException {
+    public String perform(Channel.Perform request) throws IOException, InterruptedException {
         switch (request.step()) {
             case CHECK -> {
                 requireNotRemoved();
@@ -271,7 +271,7 @@ final class NodeRotation {
      * Describes, one per line, what could let an intruder back in: the settings in effect on this node that can run
      * programs or admit users, and the other roles that can read the new secrets.
      */
-    SortedSet<String> privileges() throws IOException, InterruptedException {
+    public SortedSet<String> privileges() throws IOException, InterruptedException {
         SortedSet<String> lines = new TreeSet<>();
         if (server.isPresent() && server.get().isRunning()) {
             LocalServer local = server.get();
@@ -290,7 +290,7 @@ final class NodeRotation {
     }
 
     /** The values are shown as JSON, so that a line break in one cannot hide anything. */
-    static List<String> privilegedSettings(String origin, Map<String, Object> dynamic) {
+    public static List<String> privilegedSettings(String origin, Map<String, Object> dynamic) {
         Document document = Document.of(dynamic, "");
         return HarmlessSettings.privilegedChanges(Map.of(), dynamic).stream()
                 .map(path -> "  " + origin + String.join(".", path).replaceAll("\\p{Cc}", " ") + ": "
@@ -303,7 +303,7 @@ final class NodeRotation {
                 && server.get().sql("SELECT pg_is_in_recovery()").equals("f");
     }
 
-    static boolean isPaused(Map<String, Object> dynamic) {
+    public static boolean isPaused(Map<String, Object> dynamic) {
         return Optional.ofNullable(dynamic.get("pause"))
                 .flatMap(Conversions::bool)
                 .orElse(false);
@@ -322,7 +322,8 @@ final class NodeRotation {
     }
 
     /** The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory, they also forget the members and floors, which an intruder may have planted. */
-    static void eraseQuorum(ClientConfig config, Optional<Path> stateDir) throws IOException, InterruptedException {
+    public static void eraseQuorum(ClientConfig config, Optional<Path> stateDir)
+            throws IOException, InterruptedException {
         String dataDir = LocalMachine.text(config, "zookeeper.embedded.data_dir");
         AsUser.Result result = LocalMachine.postgres()
                 .shell(

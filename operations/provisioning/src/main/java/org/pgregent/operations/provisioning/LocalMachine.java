@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.File;
 import java.io.IOException;
@@ -7,22 +7,22 @@ import org.pgregent.config.ClientConfig;
 import org.pgregent.host.AsUser;
 
 /** The settings, the user postgres and the programs of the machine that is being set up. */
-final class LocalMachine {
+public final class LocalMachine {
     private LocalMachine() {}
 
-    static String text(ClientConfig config, String key) throws SetupException {
+    public static String text(ClientConfig config, String key) throws SetupException {
         return config.text(key)
                 .orElseThrow(() -> new SetupException(
                         key + " is missing in this node's configuration: set it, because this command needs it"));
     }
 
-    static AsUser postgres() throws IOException, InterruptedException {
+    public static AsUser postgres() throws IOException, InterruptedException {
         return AsUser.named("postgres")
                 .orElseThrow(() -> new SetupException("the user postgres does not exist: install postgresql-common"));
     }
 
     /** Runs a program and returns its output. */
-    static String execute(String... command) throws IOException, InterruptedException {
+    public static String execute(String... command) throws IOException, InterruptedException {
         Process process = new ProcessBuilder(command)
                 .redirectErrorStream(true)
                 .directory(new File("/"))

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -19,7 +19,7 @@ import org.pgregent.pg.process.ServerLog;
 import org.pgregent.pg.process.VersionedBinDir;
 
 /** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
-final class LocalServer {
+public final class LocalServer {
 
     /** The Unix socket needs no password, so this works whichever secrets are in effect. */
     private static final String PSQL = """
@@ -42,7 +42,7 @@ final class LocalServer {
     private final String dataDir;
     private final String binDir;
 
-    LocalServer(ClientConfig config) throws SetupException {
+    public LocalServer(ClientConfig config) throws SetupException {
         this.dataDir = LocalMachine.text(config, "postgresql.data_dir");
         this.binDir = VersionedBinDir.forData(
                         config.text("postgresql.bin_dir").map(Path::of),
@@ -53,7 +53,7 @@ final class LocalServer {
                 .orElse("");
     }
 
-    boolean isRunning() throws IOException, InterruptedException {
+    public boolean isRunning() throws IOException, InterruptedException {
         String pgCtl = Path.of(binDir, "pg_ctl").toString();
         return LocalMachine.postgres()
                         .shell(STATUS, new byte[0], pgCtl, dataDir)
@@ -85,7 +85,7 @@ final class LocalServer {
     }
 
     /** Stops a server that its agent has left running. Immediate mode writes no WAL, and archives none. */
-    void stop() throws IOException, InterruptedException {
+    public void stop() throws IOException, InterruptedException {
         if (!isRunning()) {
             return;
         }
@@ -97,7 +97,7 @@ final class LocalServer {
         }
     }
 
-    LocalWal wal() throws IOException, InterruptedException {
+    public LocalWal wal() throws IOException, InterruptedException {
         List<String> asOwner = new ArrayList<>(List.of("env", "-C", "/"));
         asOwner.addAll(LocalMachine.postgres().prefix(List.of()));
         Optional<Path> bin = binDir.isEmpty() ? Optional.empty() : Optional.of(Path.of(binDir));
@@ -110,7 +110,7 @@ final class LocalServer {
                 .formatted(Path.of(binDir, "pg_ctl"), dataDir, stateDir.resolve(ServerLog.NAME));
     }
 
-    String sql(String statements) throws IOException, InterruptedException {
+    public String sql(String statements) throws IOException, InterruptedException {
         AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         PSQL,
@@ -125,14 +125,14 @@ final class LocalServer {
     }
 
     /** Returns the agent's copy of the dynamic configuration, with which it starts if the DCS is empty. */
-    Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
+    public Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
         AsUser.Result copy =
                 LocalMachine.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
         return Json.object(copy.output()).orElse(Map.of());
     }
 
     /** Makes PostgreSQL and a local PgBouncer read the TLS files again. The agent notices new ones by itself. */
-    void reloadCertificates() throws IOException, InterruptedException {
+    public void reloadCertificates() throws IOException, InterruptedException {
         if (Files.exists(Path.of(dataDir, "postmaster.pid"))) {
             AsUser.Result result = LocalMachine.postgres()
                     .run(List.of(Path.of(binDir, "pg_ctl").toString(), "reload", "-D", dataDir), new byte[0]);
@@ -149,7 +149,7 @@ final class LocalServer {
     }
 
     /** Replaces the configuration with which the stopped agent will fill an empty DCS. */
-    void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
+    public void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
         AsUser.Result result = LocalMachine.postgres()
                 .shell(
                         "umask 077 && cat >\"$1.new\" && sync \"$1.new\" && mv \"$1.new\" \"$1\" && sync \"${1%/*}\"",

@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.math.BigInteger;
@@ -40,18 +40,18 @@ import org.pgregent.config.Renewal;
 import org.pgregent.host.tls.PemFile;
 
 /** The cluster's CA. Every database node has its key, so that any of them can renew its certificate or invite another. */
-record Authority(X509Certificate certificate, PrivateKey key) {
+public record Authority(X509Certificate certificate, PrivateKey key) {
 
     private static final int CA_YEARS = 30;
     private static final int NODE_YEARS = 5;
 
-    static KeyPair newKeys() throws GeneralSecurityException {
+    public static KeyPair newKeys() throws GeneralSecurityException {
         KeyPairGenerator generator = KeyPairGenerator.getInstance("EC");
         generator.initialize(new ECGenParameterSpec("secp256r1"));
         return generator.generateKeyPair();
     }
 
-    static Authority create(String scope) throws GeneralSecurityException, IOException {
+    public static Authority create(String scope) throws GeneralSecurityException, IOException {
         KeyPair keys = newKeys();
         // The time tells the CAs of a rotation apart, for clients that keep only one certificate for each name.
         X500Principal name =
@@ -66,7 +66,7 @@ record Authority(X509Certificate certificate, PrivateKey key) {
         return new Authority(sign(draft, keys.getPrivate()), keys.getPrivate());
     }
 
-    static Authority read(Path configDir) throws IOException {
+    public static Authority read(Path configDir) throws IOException {
         return new Authority(
                 PemFile.read(configDir.resolve(NodeFiles.CA_CERTIFICATE))
                         .certificates()
@@ -75,7 +75,7 @@ record Authority(X509Certificate certificate, PrivateKey key) {
     }
 
     /** Issues a node's server and client certificate. */
-    X509Certificate issue(Node node, PublicKey nodeKey) throws GeneralSecurityException, IOException {
+    public X509Certificate issue(Node node, PublicKey nodeKey) throws GeneralSecurityException, IOException {
         GeneralNames names = new GeneralNames(Stream.of(node.address(), node.name(), "localhost", "127.0.0.1")
                 .distinct()
                 .map(name ->
@@ -85,7 +85,7 @@ record Authority(X509Certificate certificate, PrivateKey key) {
     }
 
     /** Issues a certificate with the same key and names, so that a renewal replaces only one file. */
-    X509Certificate renew(X509Certificate old) throws GeneralSecurityException, IOException {
+    public X509Certificate renew(X509Certificate old) throws GeneralSecurityException, IOException {
         Extensions extensions = new JcaX509CertificateHolder(old).getExtensions();
         return issue(
                 old.getSubjectX500Principal(),
@@ -133,15 +133,15 @@ record Authority(X509Certificate certificate, PrivateKey key) {
         }
     }
 
-    static LocalDate expiry(X509Certificate certificate) {
+    public static LocalDate expiry(X509Certificate certificate) {
         return LocalDate.ofInstant(certificate.getNotAfter().toInstant(), ZoneOffset.UTC);
     }
 
-    static String pem(X509Certificate certificate) throws GeneralSecurityException {
+    public static String pem(X509Certificate certificate) throws GeneralSecurityException {
         return pem("CERTIFICATE", certificate.getEncoded());
     }
 
-    static String pem(PrivateKey key) {
+    public static String pem(PrivateKey key) {
         return pem("PRIVATE KEY", key.getEncoded());
     }
 

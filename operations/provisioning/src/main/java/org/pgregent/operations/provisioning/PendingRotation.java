@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -16,7 +16,7 @@ import org.pgregent.host.tls.PemFile;
  * The state that a repeated rotation needs, in a directory that only root can read: the new CA, which clients may
  * already trust, and whether the rotation has paused the cluster.
  */
-final class PendingRotation {
+public final class PendingRotation {
 
     private static final String RECIPIENTS = "recipients";
     private static final String PAUSED = "paused";
@@ -25,17 +25,17 @@ final class PendingRotation {
     private final Path configDir;
     private final Path directory;
 
-    PendingRotation(Path configDir) {
+    public PendingRotation(Path configDir) {
         this.configDir = configDir;
         this.directory = configDir.resolve("rotation");
     }
 
-    Path bundleFile() {
+    public Path bundleFile() {
         return configDir.resolve("ca-bundle.crt");
     }
 
     /** Returns the new CA, and writes the bundle. An earlier one is used again unless a machine that has its key is gone. */
-    Authority authority(String scope, List<String> machines) throws IOException, GeneralSecurityException {
+    public Authority authority(String scope, List<String> machines) throws IOException, GeneralSecurityException {
         Set<X509Certificate> bundle = new LinkedHashSet<>(
                 PemFile.read(configDir.resolve(NodeFiles.CA_CERTIFICATE)).certificates());
         if (Files.exists(directory.resolve(RECIPIENTS)) && Files.exists(bundleFile())) {
@@ -63,35 +63,35 @@ final class PendingRotation {
     }
 
     /** Must be called before the CA's key is sent to these machines. */
-    void noteRecipients(List<String> machines) throws IOException {
+    public void noteRecipients(List<String> machines) throws IOException {
         NodeFiles.replace(directory.resolve(RECIPIENTS), String.join("\n", machines));
     }
 
     /** Must be called before the cluster is paused. */
-    void notePause() throws IOException {
+    public void notePause() throws IOException {
         NodeFiles.replace(directory.resolve(PAUSED), "");
     }
 
     /** Must be called before the agents are stopped. */
-    void noteStop() throws IOException {
+    public void noteStop() throws IOException {
         NodeFiles.replace(directory.resolve(STOPPING), "");
     }
 
-    boolean hasStoppedAgents() {
+    public boolean hasStoppedAgents() {
         return Files.exists(directory.resolve(STOPPING));
     }
 
     /** Returns the machines that an interrupted rotation has included. */
-    List<String> recipients() throws IOException {
+    public List<String> recipients() throws IOException {
         Path file = directory.resolve(RECIPIENTS);
         return Files.exists(file) ? Files.readAllLines(file) : List.of();
     }
 
-    boolean hasPaused() {
+    public boolean hasPaused() {
         return Files.exists(directory.resolve(PAUSED));
     }
 
-    void delete() throws IOException {
+    public void delete() throws IOException {
         Scratch.delete(directory);
         Files.deleteIfExists(bundleFile());
     }

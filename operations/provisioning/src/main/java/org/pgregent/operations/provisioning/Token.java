@@ -1,4 +1,4 @@
-package org.pgregent.setup;
+package org.pgregent.operations.provisioning;
 
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
@@ -23,13 +23,14 @@ import org.pgregent.dcs.spi.HostPort;
  * @param pin the SHA-256 hash of the invitation's public key, with which the joining machine authenticates the inviter
  * @param secret random bytes with which the inviter authenticates the joining machine
  */
-record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
+public record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
 
     private static final String PREFIX = "regent1-";
     private static final int PIN_BYTES = 32;
     private static final int SECRET_BYTES = 16;
 
-    static Token create(HostPort inviter, X509Certificate key, Duration lifetime) throws GeneralSecurityException {
+    public static Token create(HostPort inviter, X509Certificate key, Duration lifetime)
+            throws GeneralSecurityException {
         byte[] secret = new byte[SECRET_BYTES];
         new SecureRandom().nextBytes(secret);
         return new Token(
@@ -41,7 +42,7 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
                 .digest(certificate.getPublicKey().getEncoded());
     }
 
-    String text() throws IOException {
+    public String text() throws IOException {
         ByteArrayOutputStream bytes = new ByteArrayOutputStream();
         DataOutputStream out = new DataOutputStream(bytes);
         out.write(pin);
@@ -51,7 +52,7 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
         return PREFIX + Base64.getUrlEncoder().withoutPadding().encodeToString(bytes.toByteArray());
     }
 
-    static Token parse(String text) throws SetupException {
+    public static Token parse(String text) throws SetupException {
         if (!text.startsWith(PREFIX)) {
             throw new SetupException("the token does not begin with " + PREFIX
                     + ": copy it from the output of 'regent init', 'invite' or 'rotate' of the same pgregent version");
@@ -68,7 +69,7 @@ record Token(HostPort inviter, byte[] pin, byte[] secret, Instant expiry) {
         }
     }
 
-    boolean isExpired() {
+    public boolean isExpired() {
         return Instant.now().isAfter(expiry);
     }
 
