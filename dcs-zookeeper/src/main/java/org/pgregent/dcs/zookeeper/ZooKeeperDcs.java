@@ -28,7 +28,6 @@ import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.Lease;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
-import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -53,7 +52,7 @@ public final class ZooKeeperDcs implements Dcs {
     private final Sessions sessions;
     private final ReentrantLock granting = new ReentrantLock();
     private volatile long renewedNanos;
-    private final Optional<EmbeddedServerSupervisor> embedded;
+    private final Optional<InProcessServer> embedded;
 
     /** Creates a client without an embedded server. */
     public ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl) {
@@ -61,7 +60,7 @@ public final class ZooKeeperDcs implements Dcs {
     }
 
     /** {@link #close} also stops the embedded server. */
-    ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Optional<EmbeddedServerSupervisor> embedded) {
+    ZooKeeperDcs(ZooKeeperSettings settings, Path stateDir, Duration ttl, Optional<InProcessServer> embedded) {
         this.embedded = embedded;
         this.settings = settings;
         this.stateDir = stateDir;
@@ -262,7 +261,7 @@ public final class ZooKeeperDcs implements Dcs {
     @Override
     public List<Server> servers(Duration timeout) {
         List<CompletableFuture<Server>> probes =
-                embedded.map(EmbeddedServerSupervisor::votingServers).orElse(settings.hosts()).stream()
+                embedded.map(InProcessServer::votingServers).orElse(settings.hosts()).stream()
                         .map(host -> CompletableFuture.supplyAsync(
                                 () -> probe(host, timeout), probe -> new Thread(probe, "zookeeper-probe").start()))
                         .toList();
@@ -282,7 +281,7 @@ public final class ZooKeeperDcs implements Dcs {
     public void close() {
         watches.clear();
         sessions.close();
-        embedded.ifPresent(EmbeddedServerSupervisor::close);
+        embedded.ifPresent(InProcessServer::close);
     }
 
     /** Runs an operation in the session of a lease. Returns empty once a new client has confirmed its expiry. */

@@ -9,7 +9,9 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsProvider;
+import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.spi.SettingsReader;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedServerSupervisor;
 import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 import org.pgregent.dcs.zookeeper.embedded.QuorumMembership;
@@ -35,7 +37,7 @@ public final class ZooKeeperProvider implements DcsProvider {
     @Override
     public Dcs connect(DcsConfig config) throws DcsException {
         Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
-        ZooKeeperSettings settings = ZooKeeperSettings.parse(config.section(), config.settings(), embedded);
+        ZooKeeperSettings settings = clientSettings(config.section(), config.settings());
         if (embedded.isEmpty()) {
             return client(settings, config);
         }
@@ -51,8 +53,7 @@ public final class ZooKeeperProvider implements DcsProvider {
     /** Connects as a client only. It does not start an embedded server, but uses those of the running agents. */
     @Override
     public Dcs connectAsClient(DcsConfig config) throws DcsException {
-        Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
-        return client(ZooKeeperSettings.parse(config.section(), config.settings(), embedded), config);
+        return client(clientSettings(config.section(), config.settings()), config);
     }
 
     private static Dcs client(ZooKeeperSettings settings, DcsConfig config) {
@@ -79,7 +80,27 @@ public final class ZooKeeperProvider implements DcsProvider {
     /** Validates the configuration without connecting, because {@link #connect} would start the embedded server. */
     @Override
     public void check(DcsConfig config) throws DcsException {
-        Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(config.section(), config.settings());
-        ZooKeeperSettings.parse(config.section(), config.settings(), embedded);
+        clientSettings(config.section(), config.settings());
+    }
+
+    /** Returns the settings with which a client reaches the section's servers, whether external or embedded. */
+    public static ZooKeeperSettings clientSettings(String section, Map<String, Object> settings)
+            throws DcsRefusedException {
+        Optional<EmbeddedSettings> embedded = EmbeddedSettings.parse(section, settings);
+        if (embedded.isEmpty()) {
+            return ZooKeeperSettings.parse(section, settings);
+        }
+        SettingsReader in = new SettingsReader(section, settings, ZooKeeperSettings.DEFAULTS);
+        for (String key : List.of("hosts", "set_acls", "auth_data", "tick_time", "use_ssl", "cacert", "cert", "key")) {
+            if (settings.containsKey(key)) {
+                throw in.refused(
+                        key,
+                        "cannot be combined with " + section + ".embedded",
+                        "embedded servers and the connections to them are configured under " + section + ".embedded");
+            }
+        }
+        EmbeddedSettings peer = embedded.get();
+        return new ZooKeeperSettings(
+                section, peer.clientHosts(), "", peer.clientAuth(), peer.clientAcls(), peer.tick(), true, peer.tls());
     }
 }

@@ -16,7 +16,6 @@ import org.apache.zookeeper.data.Id;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.spi.SettingsReader;
-import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 
 /**
  * The client settings in the {@code zookeeper} section. {@code tick} is the servers' {@code tickTime}, the granularity
@@ -43,28 +42,15 @@ public record ZooKeeperSettings(
         acls = List.copyOf(acls);
     }
 
-    public static ZooKeeperSettings parse(
-            String section, Map<String, Object> settings, Optional<EmbeddedSettings> embedded)
-            throws DcsRefusedException {
+    /** Reads the settings for external servers. */
+    static ZooKeeperSettings parse(String section, Map<String, Object> settings) throws DcsRefusedException {
         SettingsReader in = new SettingsReader(section, settings, DEFAULTS);
-        if (embedded.isEmpty()) {
-            in.rejectBlank("use_ssl");
-            Optional<TlsSettings> tls = in.flag("use_ssl") ? TlsSettings.parse(in) : Optional.empty();
-            List<String> texts = hostTexts(in);
-            return in.check(new ZooKeeperSettings(
-                    section, hosts(in, texts), chroot(in, texts), authData(in), acls(in), tick(in), false, tls));
-        }
-        for (String key : List.of("hosts", "set_acls", "auth_data", "tick_time", "use_ssl", "cacert", "cert", "key")) {
-            if (settings.containsKey(key)) {
-                throw in.refused(
-                        key,
-                        "cannot be combined with " + section + ".embedded",
-                        "embedded servers and the connections to them are configured under " + section + ".embedded");
-            }
-        }
-        EmbeddedSettings peer = embedded.get();
-        return new ZooKeeperSettings(
-                section, peer.clientHosts(), "", peer.clientAuth(), peer.clientAcls(), peer.tick(), true, peer.tls());
+
+        in.rejectBlank("use_ssl");
+        Optional<TlsSettings> tls = in.flag("use_ssl") ? TlsSettings.parse(in) : Optional.empty();
+        List<String> texts = hostTexts(in);
+        return in.check(new ZooKeeperSettings(
+                section, hosts(in, texts), chroot(in, texts), authData(in), acls(in), tick(in), false, tls));
     }
 
     /** Returns the maximum time by which ZooKeeper may expire a session before its ttl has passed. */

@@ -15,7 +15,6 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestCertificates;
-import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 
 /**
  * Checks that connection error messages name the right configuration key, which differs between external and embedded
@@ -28,8 +27,7 @@ class ServerProbeTest {
     private java.nio.file.Path directory;
 
     private String diagnose(Map<String, Object> section) throws DcsRefusedException {
-        ZooKeeperSettings settings =
-                ZooKeeperSettings.parse("zookeeper", section, EmbeddedSettings.parse("zookeeper", section));
+        ZooKeeperSettings settings = ZooKeeperProvider.clientSettings("zookeeper", section);
         return new ServerProbe(settings, settings.tls().map(given -> new ZooKeeperTls(given, directory, "tls")))
                 .get()
                 .text();
@@ -88,7 +86,7 @@ class ServerProbeTest {
 
     @Test
     void anUnreachableServerIsNotAPermanentFailure() throws Exception {
-        ZooKeeperSettings settings = ZooKeeperSettings.parse("zookeeper", external(FreePorts.take()), Optional.empty());
+        ZooKeeperSettings settings = ZooKeeperProvider.clientSettings("zookeeper", external(FreePorts.take()));
         assertThat(new ServerProbe(settings, Optional.empty()).get().permanent())
                 .isFalse();
     }

@@ -30,7 +30,7 @@ import org.pgregent.dcs.zookeeper.embedded.EmbeddedSettings;
 class ZooKeeperSettingsTest {
 
     private static ZooKeeperSettings parse(Map<String, Object> settings) throws DcsException {
-        return ZooKeeperSettings.parse("zookeeper", settings, EmbeddedSettings.parse("zookeeper", settings));
+        return ZooKeeperProvider.clientSettings("zookeeper", settings);
     }
 
     private static void assertRefused(Map<String, Object> settings, String... fragments) {

@@ -14,8 +14,10 @@ import java.util.TreeSet;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import org.apache.zookeeper.Version;
 import org.pgregent.dcs.spi.DcsRefusedException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.dcs.zookeeper.InProcessServer;
 import org.pgregent.dcs.zookeeper.ServerStatus;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
 import org.slf4j.Logger;
@@ -24,7 +26,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its client port does not respond, if it leads without committing, or if it stays out of a quorum that the other servers have formed.
  */
-public final class EmbeddedServerSupervisor {
+public final class EmbeddedServerSupervisor implements InProcessServer {
 
     private static final Logger LOG = LoggerFactory.getLogger(EmbeddedServerSupervisor.class);
 
@@ -75,9 +77,10 @@ public final class EmbeddedServerSupervisor {
     /**
      * Starts the supervisor thread. Does not wait for the server, which may need a long time to reach a quorum.
      *
-     * @throws DcsRefusedException if this JVM already has an embedded server
+     * @throws DcsRefusedException if this JVM already has an embedded server, or an untested version of ZooKeeper
      */
     public static EmbeddedServerSupervisor start(EmbeddedSettings settings) throws DcsRefusedException {
+        ZooKeeperVersion.requireTested(Version.getVersion());
         EmbeddedServerSupervisor supervisor = new EmbeddedServerSupervisor(settings);
         EmbeddedSettings other = IN_THIS_JVM.compareAndExchange(null, settings);
         if (other != null) {
@@ -380,12 +383,13 @@ public final class EmbeddedServerSupervisor {
         return serving > settings.servers().size() / 2;
     }
 
-    /** Returns whether the server is part of a quorum and accepts clients. Thread-safe; does not block. */
+    @Override
     public boolean isServing() {
         EmbeddedPeer current = peer;
         return current != null && current.isServing();
     }
 
+    @Override
     public HostPort clientAddress() {
         return settings.own().client();
     }
@@ -394,6 +398,7 @@ public final class EmbeddedServerSupervisor {
      * Returns the client addresses of the voting servers, which may have changed since this agent read its configuration.
      * The quorum does not store the client port if it uses TLS, so an added server is assumed to have the same as this one.
      */
+    @Override
     public List<HostPort> votingServers() {
         Map<Integer, String> hosts =
                 Optional.ofNullable(peer).map(EmbeddedPeer::voterHosts).orElse(Map.of());
@@ -410,6 +415,7 @@ public final class EmbeddedServerSupervisor {
                                 .toList();
     }
 
+    @Override
     public void close() {
         closing.countDown();
         try {

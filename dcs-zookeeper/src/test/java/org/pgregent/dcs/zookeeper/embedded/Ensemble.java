@@ -355,8 +355,7 @@ public final class Ensemble implements AutoCloseable {
         Map<String, Object> embedded = new HashMap<>(Map.of("id", 1, "data_dir", directory.toString(), "servers", all));
         secret.ifPresent(text -> embedded.put("secret", text));
         Map<String, Object> section = Map.of("embedded", embedded);
-        ZooKeeperSettings parsed =
-                ZooKeeperSettings.parse("zookeeper", section, EmbeddedSettings.parse("zookeeper", section));
+        ZooKeeperSettings parsed = ZooKeeperProvider.clientSettings("zookeeper", section);
         return new ZooKeeperSettings(
                 parsed.section(),
                 hosts,
