@@ -140,7 +140,7 @@ public final class BootstrapServer {
                 LOG.info("waiting for end of recovery after bootstrap");
                 logged = true;
             }
-            deadline.require("waiting for end of recovery after bootstrap");
+            deadline.require("waiting for end of recovery after bootstrap", PostgresException::new);
             deadline.pause(POLL);
         }
     }

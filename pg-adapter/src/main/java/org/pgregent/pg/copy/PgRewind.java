@@ -288,7 +288,8 @@ public final class PgRewind {
      */
     private void awaitCheckpoint(Upstream leader, Deadline deadline) throws PostgresException, InterruptedException {
         while (!hasCheckpoint(leader, deadline)) {
-            deadline.require("waiting for the checkpoint of " + leader.name() + " before rewinding");
+            deadline.require(
+                    "waiting for the checkpoint of " + leader.name() + " before rewinding", PostgresException::new);
             deadline.pause(POLL);
         }
     }

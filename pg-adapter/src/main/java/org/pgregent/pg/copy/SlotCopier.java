@@ -201,7 +201,8 @@ public final class SlotCopier {
         while (confirmed.isAfter(
                 Lsn.parse(local("SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())", deadline)))) {
             deadline.pause(POLL);
-            deadline.require("waiting until this standby has received the WAL up to " + confirmed);
+            deadline.require(
+                    "waiting until this standby has received the WAL up to " + confirmed, PostgresException::new);
         }
     }
 

@@ -289,7 +289,7 @@ public final class TimelineCheck {
                     .copyDual("START_REPLICATION PHYSICAL " + start + " TIMELINE " + mine.timeline());
             byte[] message = stream.readFromCopy();
             while (message != null && message[0] != 'w') {
-                deadline.require("reading the leader's WAL at " + start);
+                deadline.require("reading the leader's WAL at " + start, PostgresException::new);
                 message = stream.readFromCopy();
             }
             int end = XLOG_DATA_HEADER + own.length;

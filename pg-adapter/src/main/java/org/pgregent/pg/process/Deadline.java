@@ -1,7 +1,6 @@
 package org.pgregent.pg.process;
 
 import java.time.Duration;
-import org.pgregent.core.port.PostgresException;
 
 /** The time by which an operation must finish. It is passed down to every step of the operation. */
 public final class Deadline {
@@ -38,10 +37,20 @@ public final class Deadline {
         return (int) Math.max(1, Math.min(Integer.MAX_VALUE, (left().toMillis() + 999) / 1000));
     }
 
-    public void require(String what) throws PostgresException {
+    /** Throws the exception for a message that names the activity, if the deadline has passed. */
+    public <E extends Exception> void require(String activity, Function<String, E> failure) throws E {
         if (hasPassed()) {
-            throw new PostgresException(what + ": timed out");
+            throw failure.apply(activity + ": timed out");
         }
+    }
+
+    /** Sleeps until the next attempt of a waiting loop. Returns false at once if the deadline has passed. */
+    public boolean awaitNextAttempt(Duration interval) throws InterruptedException {
+        if (hasPassed()) {
+            return false;
+        }
+        pause(interval);
+        return true;
     }
 
     public void pause(Duration most) throws InterruptedException {

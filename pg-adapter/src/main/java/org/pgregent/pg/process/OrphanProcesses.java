@@ -47,7 +47,8 @@ public final class OrphanProcesses {
     public void killAll() throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(KILL_TIMEOUT);
         for (List<ProcFs.Stat> left = find(); !left.isEmpty(); left = find()) {
-            deadline.require("killing processes that a previous agent left running: " + titles(left));
+            deadline.require(
+                    "killing processes that a previous agent left running: " + titles(left), PostgresException::new);
             LOG.warn("Killing processes that a previous agent left running: {}", titles(left));
             left.forEach(PgProcess::kill);
             deadline.pause(POLL);

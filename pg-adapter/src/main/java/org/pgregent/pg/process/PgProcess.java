@@ -296,7 +296,7 @@ public final class PgProcess implements AutoCloseable {
         // The postmaster has exited or hangs, so any remaining server processes can be killed.
         seenStopped = null;
         while (appearsAlive()) {
-            deadline.require("waiting for the killed PostgreSQL processes to exit");
+            deadline.require("waiting for the killed PostgreSQL processes to exit", PostgresException::new);
             killAll();
             deadline.pause(POLL);
         }
@@ -373,7 +373,7 @@ public final class PgProcess implements AutoCloseable {
 
     private void awaitNone(Deadline deadline) throws PostgresException, InterruptedException {
         while (!processes.scan().isNone()) {
-            deadline.require("waiting for the processes of a dead postmaster to exit");
+            deadline.require("waiting for the processes of a dead postmaster to exit", PostgresException::new);
             deadline.pause(POLL);
         }
     }

@@ -115,7 +115,9 @@ public final class WalSenders {
                 return;
             }
             deadline.pause(POLL);
-            deadline.require("waiting until " + String.join(", ", busy) + " has read synchronous_standby_names");
+            deadline.require(
+                    "waiting until " + String.join(", ", busy) + " has read synchronous_standby_names",
+                    PostgresException::new);
         }
     }
 

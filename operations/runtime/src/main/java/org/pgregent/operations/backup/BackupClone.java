@@ -52,7 +52,7 @@ public record BackupClone(
         for (Deadline wait = deadline.atMost(CONFIGURATION_TIMEOUT);
                 !repository.isConfigured();
                 wait.pause(Duration.ofMillis(200))) {
-            wait.require("waiting for the repository's options");
+            wait.require("waiting for the repository's options", PostgresException::new);
         }
         Optional<Generation> first = generation.get();
         BackupCatalog catalog = repository.catalog();

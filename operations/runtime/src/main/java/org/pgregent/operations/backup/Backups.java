@@ -292,7 +292,7 @@ public final class Backups implements AutoCloseable {
         for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(3));
                 !expected.equals(query(query));
                 wait.pause(Duration.ofMillis(500))) {
-            wait.require(activity);
+            wait.require(activity, PostgresException::new);
         }
     }
 
@@ -313,7 +313,7 @@ public final class Backups implements AutoCloseable {
         for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(2));
                 !archive.isComplete();
                 wait.pause(Duration.ofMillis(200))) {
-            wait.require("archiving the WAL of the former primary");
+            wait.require("archiving the WAL of the former primary", PostgresException::new);
         }
         return name;
     }

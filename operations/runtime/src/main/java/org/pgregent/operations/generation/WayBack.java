@@ -120,7 +120,7 @@ record WayBack(Upgrade upgrade) {
                     return List.of(
                             "a trial start has failed: " + server.exitMessages().replaceFirst(" \\(more in .*", ""));
                 }
-                deadline.require("waiting for a trial start of the old version");
+                deadline.require("waiting for a trial start of the old version", PostgresException::new);
                 deadline.pause(Duration.ofMillis(50));
             }
             return List.of();
