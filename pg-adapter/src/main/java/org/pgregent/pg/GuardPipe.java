@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

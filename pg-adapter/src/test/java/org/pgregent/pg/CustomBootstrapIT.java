@@ -24,6 +24,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Authentication;
@@ -31,7 +32,6 @@ import org.pgregent.pg.config.PgConfig.Bootstrap;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.CustomBootstrap;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 
 /** Tests custom bootstrap methods, post_bootstrap and custom replica creation methods with real servers. */

@@ -3,8 +3,8 @@ package org.pgregent.pg.copy;
 import java.util.Map;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.BackupSettings;
-import org.pgregent.pg.process.Deadline;
 
 /** Fills a new standby's data directory from the cluster's backups. After a failure, a member is copied instead. */
 public interface BackupRestorer {

@@ -11,12 +11,12 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.operations.backup.LateArchiver;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
-import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -6,7 +6,7 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.sql.LocalSql;
 
 /** Finds out whether a transaction could commit on the local server now, without writing anything. */

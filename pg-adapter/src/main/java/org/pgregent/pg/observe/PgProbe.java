@@ -21,7 +21,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.sql.Connections;
 import org.postgresql.PGStatement;

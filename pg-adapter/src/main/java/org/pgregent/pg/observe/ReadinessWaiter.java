@@ -4,10 +4,10 @@ import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 

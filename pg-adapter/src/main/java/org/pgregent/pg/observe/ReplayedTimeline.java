@@ -6,7 +6,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Wal;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.replication.SkippedTimelines;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -12,8 +12,8 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.model.Role;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -7,7 +7,7 @@ import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

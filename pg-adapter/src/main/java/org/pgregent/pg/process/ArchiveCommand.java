@@ -8,6 +8,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.ChildEnvironment;
+import org.pgregent.host.Deadline;
 
 /** Runs archive_command or restore_command with the placeholders, directory and environment that PostgreSQL uses. */
 public final class ArchiveCommand {

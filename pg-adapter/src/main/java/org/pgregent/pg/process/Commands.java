@@ -20,6 +20,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.ChildEnvironment;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -15,6 +15,7 @@ import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 
 /** Runs pg_controldata and caches its output until pg_control changes. Thread-safe. */
 public final class ControlData {

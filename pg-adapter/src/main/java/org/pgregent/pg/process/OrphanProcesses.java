@@ -11,6 +11,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

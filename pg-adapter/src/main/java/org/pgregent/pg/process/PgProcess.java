@@ -15,6 +15,7 @@ import java.util.stream.Collectors;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.ChildEnvironment;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

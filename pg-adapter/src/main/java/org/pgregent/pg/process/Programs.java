@@ -14,6 +14,7 @@ import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 
 public final class Programs {
 

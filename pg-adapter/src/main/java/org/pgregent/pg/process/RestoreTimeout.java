@@ -9,6 +9,7 @@ import org.pgregent.core.model.NumberKey;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.Upstream;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.pgregent.pg.process.AuxiliaryProcess.Kind;
 import org.slf4j.Logger;

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.pgregent.pg.process.AuxiliaryProcess.Kind;
 import org.slf4j.Logger;

@@ -18,7 +18,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresView.Logical;
 import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;

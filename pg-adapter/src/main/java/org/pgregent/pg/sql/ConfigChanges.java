@@ -12,10 +12,10 @@ import java.util.concurrent.atomic.AtomicReference;
 import org.pgregent.core.model.PostgresView.PendingRestart;
 import org.pgregent.core.model.StandbyNames;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.GucType;
 import org.pgregent.pg.config.SecretMasking;
-import org.pgregent.pg.process.Deadline;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 

@@ -15,7 +15,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.postgresql.util.PSQLException;
 import org.slf4j.Logger;

@@ -20,8 +20,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.PostgresSettings;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.PgFixture;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.LoggerFactory;
 

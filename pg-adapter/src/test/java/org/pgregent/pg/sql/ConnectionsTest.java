@@ -24,11 +24,11 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.HostAndPort;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgPass;
-import org.pgregent.pg.process.Deadline;
 
 /** Tests connections to the local server: the address after a configuration change, and cleartext passwords. */
 public class ConnectionsTest {

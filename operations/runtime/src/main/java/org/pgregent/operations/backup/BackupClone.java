@@ -10,6 +10,7 @@ import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.BackupSettings;
@@ -18,7 +19,6 @@ import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.copy.BackupRestorer;
 import org.pgregent.pg.observe.TimelineCheck;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.sql.Connections;
 

@@ -21,11 +21,11 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.observe.Timelines;
 import org.pgregent.pg.observe.WalRecords;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.ControlData;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 
 /**

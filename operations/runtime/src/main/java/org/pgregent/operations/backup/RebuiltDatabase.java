@@ -15,10 +15,10 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
 

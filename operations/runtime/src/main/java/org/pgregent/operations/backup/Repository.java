@@ -14,11 +14,11 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.DataDirectory;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
 
 /** Runs pgBackRest on one repository. Its methods block. */

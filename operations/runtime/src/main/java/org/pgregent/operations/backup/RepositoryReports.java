@@ -10,8 +10,8 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.BackupSettings;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.LocalSql;
 
 /** Answers the questions of {@code regentctl backup enable} and {@code list}. Its methods block. */

@@ -9,11 +9,11 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 

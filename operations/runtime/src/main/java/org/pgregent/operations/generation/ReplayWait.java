@@ -5,7 +5,7 @@ import java.util.List;
 import java.util.function.Consumer;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.port.PostgresException;
-import org.pgregent.pg.process.Deadline;
+import org.pgregent.host.Deadline;
 
 /**
  * Waits until a standby's replay keeps up. The primary is drained for an upgrade only afterwards, so a long query on

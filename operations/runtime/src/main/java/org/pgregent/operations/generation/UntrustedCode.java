@@ -21,8 +21,8 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.LoggerFactory;
 

@@ -14,6 +14,7 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.operations.backup.Observation;
 import org.pgregent.operations.backup.RecoveryServer;
@@ -22,7 +23,6 @@ import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ArchiveCommand;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ServerLog;
 

@@ -16,10 +16,10 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 

@@ -14,10 +14,10 @@ import org.pgregent.core.model.ClientsView.Session;
 import org.pgregent.core.model.PoolerPlan;
 import org.pgregent.core.port.Clients;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.net.OwnThreads;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PoolerConfig;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.sql.Connections;
 import org.pgregent.pg.sql.LocalSql;
 

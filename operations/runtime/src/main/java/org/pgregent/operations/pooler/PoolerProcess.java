@@ -16,11 +16,11 @@ import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
 import org.pgregent.pg.config.PgBouncerVersion;
 import org.pgregent.pg.config.PoolerSettings;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 import org.pgregent.pg.process.ServerLog;
 
 /** Starts, finds and stops keep-pooler.sh, the script that runs the included PgBouncer. Not thread-safe. */

@@ -22,11 +22,11 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.Commands;
-import org.pgregent.pg.process.Deadline;
 
 /** One primary with a repository in a directory, and the part of an agent that takes and restores its backups. */
 final class BackedUpServer implements AutoCloseable {

@@ -1,4 +1,4 @@
-package org.pgregent.pg.process;
+package org.pgregent.host;
 
 import java.time.Duration;
 
