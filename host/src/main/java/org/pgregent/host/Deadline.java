@@ -1,6 +1,7 @@
 package org.pgregent.host;
 
 import java.time.Duration;
+import java.util.function.Function;
 
 /** The time by which an operation must finish. It is passed down to every step of the operation. */
 public final class Deadline {

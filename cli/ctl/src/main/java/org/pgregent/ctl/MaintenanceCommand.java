@@ -14,6 +14,7 @@ import org.pgregent.ctl.client.LoopWait;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.host.Deadline;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -82,9 +83,9 @@ abstract class MaintenanceCommand extends CtlCommand {
     /** Waits until all members report the new pause state, for at most one HA cycle (loop_wait + 1 s). */
     private void awaitPauseState(Cluster cluster) throws CtlException {
         long seconds = LoopWait.of(cluster) + 1;
-        long deadline = System.nanoTime() + Duration.ofSeconds(seconds).toNanos();
+        Deadline deadline = Deadline.in(Duration.ofSeconds(seconds));
         List<String> unaware = cluster.membersUnawareOfPause(pause);
-        while (!unaware.isEmpty() && System.nanoTime() - deadline < 0) {
+        while (!unaware.isEmpty() && !deadline.hasPassed()) {
             terminal().sleep(Duration.ofMillis(250));
             unaware = cluster.membersUnawareOfPause(pause);
         }

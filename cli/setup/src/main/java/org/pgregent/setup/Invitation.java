@@ -31,8 +31,10 @@ import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.HttpMemberApi;
+import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.net.Handshakes;
 import org.pgregent.operations.provisioning.Authority;
 import org.pgregent.operations.provisioning.Channel;
@@ -370,11 +372,8 @@ final class Invitation implements AutoCloseable {
                 .cluster(Optional.empty(), Optional.empty());
         report(
                 "The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
-        // Cloning a large database may take any time, so that time is not counted.
-        for (long polls = 0;
-                polls < START_TIMEOUT.dividedBy(POLL);
-                polls += progress.contains("creating replica") ? 0 : 1) {
-            Thread.sleep(POLL.toMillis());
+        Deadline deadline = Deadline.in(START_TIMEOUT);
+        while (deadline.awaitNextAttempt(POLL)) {
             refuseLateArrivals();
             String text = progress;
             try {
@@ -382,6 +381,10 @@ final class Invitation implements AutoCloseable {
                 if (goal.isReached(state)) {
                     finish(ClusterSummary.of(config, cluster, servers, settings));
                     return;
+                }
+                if (state.members().stream().anyMatch(Member::isCloning)) {
+                    // Cloning a large database may take any time.
+                    deadline = Deadline.in(START_TIMEOUT);
                 }
                 if (!state.members().isEmpty()) {
                     text = "  "

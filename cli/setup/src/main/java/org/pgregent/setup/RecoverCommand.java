@@ -37,6 +37,7 @@ import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.host.Deadline;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.ExposedBackups;
 import org.pgregent.operations.provisioning.LocalMachine;
@@ -283,15 +284,15 @@ public final class RecoverCommand extends SetupCommand {
         System.out.println(
                 "The agent waits until any lease of a former primary has expired. 'journalctl -fu pgregent' shows its log; Ctrl-C stops only this display.");
         Optional<String> replayed = Optional.empty();
-        for (long start = System.nanoTime();
-                !query(server, "SELECT pg_is_in_recovery()").equals(Optional.of("f"));
-                Thread.sleep(500)) {
+        Deadline deadline = Deadline.in(START_TIMEOUT);
+        while (!query(server, "SELECT pg_is_in_recovery()").equals(Optional.of("f"))) {
             Optional<String> position = query(server, "SELECT pg_last_wal_replay_lsn()");
             if (position.isPresent() && !position.equals(replayed)) {
                 // The replay of a long archive may take any time.
                 replayed = position;
-                start = System.nanoTime();
-            } else if (System.nanoTime() - start > START_TIMEOUT.toNanos()) {
+                deadline = Deadline.in(START_TIMEOUT);
+            }
+            if (!deadline.awaitNextAttempt(Duration.ofMillis(500))) {
                 throw new SetupException("this node is not the primary yet: 'regentctl health' says why");
             }
         }

@@ -24,6 +24,7 @@ import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.QuorumAdmin;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.host.Deadline;
 import org.pgregent.operations.provisioning.Authority;
 import org.pgregent.operations.provisioning.Channel;
 import org.pgregent.operations.provisioning.ClusterSettings;
@@ -321,7 +322,8 @@ final class Rotation {
     private void awaitMembers(ClusterConnector connector, Invitation invitation)
             throws SetupException, InterruptedException {
         String problem = "";
-        for (long start = System.nanoTime(); System.nanoTime() - start < START_TIMEOUT.toNanos(); ) {
+        Deadline deadline = Deadline.in(START_TIMEOUT);
+        while (deadline.awaitNextAttempt(POLL)) {
             try {
                 ClusterState state = cluster(connector).state();
                 if (state.leader().isPresent()
@@ -336,7 +338,6 @@ final class Rotation {
                 problem = notYet.getMessage();
             }
             invitation.report("Waiting for the new quorum.");
-            Thread.sleep(POLL.toMillis());
         }
         throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes() + " minutes ("
                 + problem + "); 'journalctl -u pgregent' on each node shows what its agent waits for");

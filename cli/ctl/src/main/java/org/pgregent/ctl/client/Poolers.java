@@ -1,15 +1,15 @@
 package org.pgregent.ctl.client;
 
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.host.Deadline;
 
 /**
  * The included poolers, according to a health report.
@@ -66,9 +66,14 @@ public record Poolers(List<HostPort> serving, List<String> missing, List<String>
     /** Waits for up to half a minute until all members' poolers serve. */
     public static Poolers await(ClusterState state, MemberApi api) throws CtlException {
         Poolers poolers = of(state, api);
-        for (int polls = 0; polls < 30 && !poolers.missing.isEmpty(); polls++) {
-            LockSupport.parkNanos(TimeUnit.SECONDS.toNanos(1));
-            poolers = of(state, api);
+        Deadline deadline = Deadline.in(Duration.ofSeconds(30));
+        try {
+            while (!poolers.missing.isEmpty() && deadline.awaitNextAttempt(Duration.ofSeconds(1))) {
+                poolers = of(state, api);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new CtlException.Aborted();
         }
         return poolers;
     }

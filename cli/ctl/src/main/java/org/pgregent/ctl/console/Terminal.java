@@ -17,10 +17,10 @@ import java.time.ZoneId;
 import java.time.format.DateTimeFormatter;
 import java.util.Locale;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.pgregent.ctl.client.CtlException;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.Signals;
 
 /** The standard input, output and error of a command, with prompts. Not thread-safe. */
@@ -202,7 +202,7 @@ public final class Terminal {
     public void sleep(Duration time) throws CtlException {
         installCtrlCHandler();
         try {
-            TimeUnit.MILLISECONDS.sleep(time.toMillis());
+            Deadline.in(time).pause(time);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new CtlException.Aborted();

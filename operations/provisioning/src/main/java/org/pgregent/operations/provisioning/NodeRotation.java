@@ -28,6 +28,7 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.Deadline;
 import org.pgregent.operations.provisioning.ServerState.Kind;
 import org.pgregent.pg.process.GenerationFile;
 
@@ -311,13 +312,12 @@ public final class NodeRotation {
 
     /** An agent that does not know of the pause would stop PostgreSQL when it exits. */
     private void awaitPause() throws IOException, InterruptedException {
-        long start = System.nanoTime();
+        Deadline deadline = Deadline.in(WAIT_MAX);
         while (server.isPresent() && !isPaused(server.get().dynamicConfiguration())) {
-            if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
+            if (!deadline.awaitNextAttempt(POLL)) {
                 throw new SetupException("the agent of " + node.name()
                         + " has not seen the pause: start it, and check with 'regentctl list' that the DCS works");
             }
-            Thread.sleep(POLL.toMillis());
         }
     }
 
@@ -353,14 +353,13 @@ public final class NodeRotation {
     private void awaitReplay(String position) throws IOException, InterruptedException {
         String replayed =
                 "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + PasswordChange.quoted(position, "'");
-        long start = System.nanoTime();
+        Deadline deadline = Deadline.in(WAIT_MAX);
         while (server.isPresent() && !server.get().sql(replayed).equals("t")) {
-            if (System.nanoTime() - start > WAIT_MAX.toNanos()) {
+            if (!deadline.awaitNextAttempt(POLL)) {
                 throw new SetupException(node.name() + " has not replayed the WAL up to " + position
                         + ", so it would keep the former passwords: start its agent and let it catch up, or use --without "
                         + node.name());
             }
-            Thread.sleep(POLL.toMillis());
         }
     }
 

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import org.pgregent.host.Deadline;
 import org.pgregent.pg.sql.LocalSql;
 import org.pgregent.pg.sql.PoolerPassword;
 
@@ -181,28 +182,26 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
             }
         }
         // The members' own logins get the time to finish.
-        long start = System.nanoTime();
+        Deadline deadline = Deadline.in(LOGIN_GRACE);
         while (!unfinished.isEmpty()) {
             server.sql(NOT_LOGGING_IN).lines().forEach(unfinished::remove);
             unfinished.retainAll(server.processTitles().keySet());
-            if (System.nanoTime() - start > LOGIN_GRACE.toNanos()) {
+            if (!deadline.awaitNextAttempt(POLL)) {
                 server.terminate(unfinished);
                 awaitExit(unfinished);
                 return;
             }
-            Thread.sleep(POLL.toMillis());
         }
     }
 
     private void awaitExit(Set<String> pids) throws IOException, InterruptedException {
         Set<String> running = new TreeSet<>(pids);
-        long start = System.nanoTime();
+        Deadline deadline = Deadline.in(EXIT_TIMEOUT);
         while (!running.isEmpty()) {
-            if (System.nanoTime() - start > EXIT_TIMEOUT.toNanos()) {
+            if (!deadline.awaitNextAttempt(POLL)) {
                 throw new SetupException("the PostgreSQL processes " + running
                         + " may have used a former password, and do not exit: restart that server");
             }
-            Thread.sleep(POLL.toMillis());
             running.retainAll(server.processTitles().keySet());
         }
     }

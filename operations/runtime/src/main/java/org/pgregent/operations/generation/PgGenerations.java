@@ -124,7 +124,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
 
     private void run(long number, Work next, ClusterView cluster, Duration delay) {
         try {
-            Thread.sleep(delay.toMillis());
+            Deadline.in(delay).pause(delay);
             // A full disk must not prevent the step that frees it. The record of the step before also leads to this
             // one.
             if (next.step() != Step.UNDO) {
