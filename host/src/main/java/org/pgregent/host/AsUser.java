@@ -1,20 +1,20 @@
 package org.pgregent.host;
 
 import java.io.IOException;
-import java.io.OutputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
+import org.pgregent.host.Subprocess.Result;
 
 /** Runs programs as another operating system user. Requires root. */
 public final class AsUser {
 
-    private static final long TIMEOUT_SECONDS = 60;
+    /** Some programs sync or remove a whole directory tree. */
+    private static final Duration TIMEOUT = Duration.ofMinutes(30);
 
     private final String name;
     private final String uid;
@@ -40,7 +40,7 @@ public final class AsUser {
 
     /** Looks up a user by name. Returns empty if the user does not exist or is root. */
     public static Optional<AsUser> named(String name) throws IOException, InterruptedException {
-        Result entry = execute(List.of("getent", "passwd", name), new byte[0]);
+        Result entry = new Subprocess(List.of("getent", "passwd", name)).run(Deadline.in(TIMEOUT));
         String[] fields = entry.output().strip().split(":", -1);
         if (entry.code() != 0 || fields.length < 7 || fields[2].equals("0")) {
             return Optional.empty();
@@ -68,9 +68,6 @@ public final class AsUser {
         return all;
     }
 
-    /** The exit code and the combined standard output and standard error of a program. */
-    public record Result(int code, String output) {}
-
     public Result shell(String script, byte[] input, String... arguments) throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("sh", "-c", script, "sh"));
         command.addAll(List.of(arguments));
@@ -79,39 +76,14 @@ public final class AsUser {
 
     /** Runs a short command in a new session, so that it cannot use root's terminal. Ctrl-C does not reach it. */
     public Result run(List<String> command, byte[] input) throws IOException, InterruptedException {
-        List<String> detached = new ArrayList<>(List.of("setsid", "--wait"));
-        detached.addAll(prefix(command));
-        return execute(detached, input);
+        return new Subprocess(prefix(command))
+                .session(Subprocess.Session.OWN)
+                .inRootDirectory()
+                .input(input)
+                .run(Deadline.in(TIMEOUT));
     }
 
     public boolean can(String test, Path path) throws IOException, InterruptedException {
         return shell("test " + test + " \"$1\"", new byte[0], path.toString()).code() == 0;
-    }
-
-    private static Result execute(List<String> command, byte[] input) throws IOException, InterruptedException {
-        ProcessBuilder builder = new ProcessBuilder(command)
-                .redirectErrorStream(true)
-                .directory(Path.of("/").toFile());
-        stripSecrets(builder.environment());
-        Process process = builder.start();
-        try (OutputStream in = process.getOutputStream()) {
-            in.write(input);
-        } catch (IOException e) {
-            // The program exited before reading its input. If it failed, return its own error message instead.
-            if (process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS) && process.exitValue() == 0) {
-                throw e;
-            }
-        }
-        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
-            process.destroyForcibly();
-            throw new IOException(command.get(command.size() - 1) + " did not exit within " + TIMEOUT_SECONDS + " s");
-        }
-        return new Result(process.exitValue(), output);
-    }
-
-    /** Removes the {@code PATRONI_*} variables, which may contain passwords, from a child process's environment. */
-    public static void stripSecrets(Map<String, String> environment) {
-        environment.keySet().removeIf(name -> name.startsWith("PATRONI_"));
     }
 }

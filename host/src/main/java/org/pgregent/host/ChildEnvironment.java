@@ -8,11 +8,9 @@ public final class ChildEnvironment {
     private ChildEnvironment() {}
 
     public static void clean(Map<String, String> environment) {
-        environment
-                .keySet()
-                .removeIf(name -> name.startsWith("PATRONI_")
-                        // With NOTIFY_SOCKET a child process could send sd_notify messages on behalf of the agent.
-                        || name.equals("NOTIFY_SOCKET"));
+        stripSecrets(environment);
+        // With NOTIFY_SOCKET a child process could send sd_notify messages on behalf of the agent.
+        environment.remove("NOTIFY_SOCKET");
     }
 
     public static void cleanForServer(Map<String, String> environment) {
@@ -23,5 +21,10 @@ public final class ChildEnvironment {
         if (arenas != null && !arenas.isBlank()) {
             environment.put("MALLOC_ARENA_MAX", arenas);
         }
+    }
+
+    /** Removes the {@code PATRONI_*} variables, which may contain passwords, from a child process's environment. */
+    public static void stripSecrets(Map<String, String> environment) {
+        environment.keySet().removeIf(name -> name.startsWith("PATRONI_"));
     }
 }

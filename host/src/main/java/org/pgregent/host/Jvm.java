@@ -156,7 +156,7 @@ public final class Jvm {
     public static int runAsChild(List<String> command) throws IOException, InterruptedException {
         ProcessBuilder builder =
                 new ProcessBuilder(command).inheritIO().directory(Path.of("/").toFile());
-        AsUser.stripSecrets(builder.environment());
+        ChildEnvironment.stripSecrets(builder.environment());
         Process child = builder.start();
         for (String signal : List.of("TERM", "INT", "HUP")) {
             Signals.handle(signal, name -> send(name, child.pid()));
@@ -166,10 +166,7 @@ public final class Jvm {
 
     private static void send(String signal, long pid) {
         try {
-            new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
-                    .inheritIO()
-                    .start()
-                    .waitFor();
+            LocalProcesses.signal(signal, pid);
         } catch (IOException e) {
             System.err.println("SIG" + signal + " could not be forwarded to process " + pid + ": " + e.getMessage());
         } catch (InterruptedException e) {

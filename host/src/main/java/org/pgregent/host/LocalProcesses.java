@@ -149,10 +149,6 @@ public final class LocalProcesses {
     }
 
     public static void signal(String signal, long pid) throws IOException, InterruptedException {
-        new ProcessBuilder("kill", "-" + signal, Long.toString(pid))
-                .redirectErrorStream(true)
-                .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-                .start()
-                .waitFor();
+        new Subprocess(List.of("kill", "-" + signal, Long.toString(pid))).run(Deadline.in(Duration.ofMinutes(1)));
     }
 }

@@ -3,9 +3,9 @@ package org.pgregent.host;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -34,14 +34,22 @@ public final class Scratch {
             return;
         }
         // Files.walkFileTree uses paths. The owner of the tree could swap a directory for a link, and so make root
-        // delete
-        // files elsewhere.
-        Process rm = new ProcessBuilder("rm", "-rf", "--", root.toString())
-                .redirectErrorStream(true)
-                .start();
-        String errors = new String(rm.getInputStream().readAllBytes(), StandardCharsets.UTF_8);
-        if (LocalProcesses.exitCode(rm) != 0) {
-            throw new IOException(errors.strip());
+        // delete files elsewhere.
+        Subprocess rm = new Subprocess(List.of("rm", "-rf", "--", root.toString()));
+        // Callers also clean up after an interrupt.
+        boolean interrupted = Thread.interrupted();
+        try {
+            Subprocess.Result result = rm.run(Deadline.in(Duration.ofHours(1)));
+            if (result.code() != 0) {
+                throw new IOException(result.output().strip());
+            }
+        } catch (InterruptedException e) {
+            interrupted = true;
+            throw new IOException("the removal of " + root + " was interrupted", e);
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
+            }
         }
     }
 }

@@ -18,8 +18,8 @@ import java.util.stream.Stream;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.schema.Secrets;
 import org.pgregent.config.source.YamlDocument;
-import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
+import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.LocalMachine;
 import org.pgregent.operations.provisioning.Node;
@@ -80,7 +80,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
     }
 
     private String sql(String database, String statements) throws IOException, InterruptedException {
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .run(
                         List.of(
                                 "env",
@@ -116,7 +116,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         requireHarmlessRecovery();
         // Without a host, the connection could go to a socket in /tmp, where any user can create one.
         String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .run(
                         Jvm.command(
                                 Jvm.ownClassPath(),
@@ -281,7 +281,7 @@ record DebianServer(int version, String name, int port, boolean running, Path da
     /** Stops the server and keeps Debian from starting it at boot. Its data directory is not changed. */
     void disable() throws IOException, InterruptedException {
         // The directory belongs to postgres, so root must not follow a symbolic link in it.
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .shell(
                         "sed -i 's/^[[:space:]]*auto/manual/' \"$1\"",
                         new byte[0],

@@ -17,7 +17,7 @@ import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.host.AsUser;
+import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.LocalMachine;
 import org.pgregent.operations.provisioning.LocalServer;
 import org.pgregent.operations.provisioning.Node;
@@ -167,7 +167,7 @@ final class FormerNode {
     }
 
     private static void run(String script, Path directory) throws IOException, InterruptedException {
-        AsUser.Result result = LocalMachine.postgres().shell(script, new byte[0], directory.toString());
+        Subprocess.Result result = LocalMachine.postgres().shell(script, new byte[0], directory.toString());
         if (result.code() != 0) {
             throw new SetupException(
                     "cannot erase " + directory + " (" + result.output().strip() + "): empty it, and join again");

@@ -19,7 +19,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.host.AsUser;
+import org.pgregent.host.Subprocess;
 import org.pgregent.operations.backup.ArchiveCatchUp;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.LocalWal;
@@ -105,7 +105,7 @@ final class SurvivorData {
         if (Files.notExists(file)) {
             return Optional.empty();
         }
-        AsUser.Result content = LocalMachine.postgres().run(List.of("cat", file.toString()), new byte[0]);
+        Subprocess.Result content = LocalMachine.postgres().run(List.of("cat", file.toString()), new byte[0]);
         if (content.code() != 0) {
             throw new SetupException(file + " is unreadable: give it to the user postgres, or delete it");
         }

@@ -24,7 +24,8 @@ public final class OwnThreads {
         return results.stream().map(CompletableFuture::join).toList();
     }
 
-    static Thread start(String name, Runnable task) {
+    /** Starts a daemon thread. */
+    public static Thread start(String name, Runnable task) {
         Thread thread = new Thread(task, name);
         thread.setDaemon(true);
         thread.start();

@@ -27,6 +27,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
 import org.pgregent.host.Ownership;
+import org.pgregent.host.Subprocess;
 
 /**
  * Lets an agent started as root continue as the owner of the data directory. That user may be unable to read the
@@ -266,7 +267,7 @@ final class PrivilegeDrop {
     }
 
     private static void write(AsUser user, Path file, byte[] content) throws IOException, InterruptedException {
-        AsUser.Result result = user.shell(WRITE, content, file.toString());
+        Subprocess.Result result = user.shell(WRITE, content, file.toString());
         if (result.code() != 0) {
             throw new IOException(file + " cannot be written as " + user.name() + ": "
                     + result.output().strip());

@@ -11,6 +11,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.ChildEnvironment;
+import org.pgregent.host.ProcessSessions;
 
 /**
  * A user-configured command that runs in its own session. It inherits the agent's standard output and error instead of
@@ -77,6 +78,6 @@ public final class UserCommand {
     }
 
     public void kill() {
-        Commands.killSessionAndWait(process);
+        ProcessSessions.killSessionAndWait(process);
     }
 }

@@ -20,6 +20,7 @@ import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WatchdogPipe;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.Subprocess;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
@@ -190,7 +191,7 @@ class GuardBadDaysIT {
     }
 
     static String asPostgres(String... command) throws Exception {
-        AsUser.Result result = AsUser.named("postgres").orElseThrow().run(List.of(command), new byte[0]);
+        Subprocess.Result result = AsUser.named("postgres").orElseThrow().run(List.of(command), new byte[0]);
         assertThat(result.code()).as(result.output()).isZero();
         return result.output().strip();
     }

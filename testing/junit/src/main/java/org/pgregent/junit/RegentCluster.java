@@ -27,6 +27,7 @@ import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.ChildEnvironment;
 import org.pgregent.host.Scratch;
 import org.pgregent.jdbc.Cluster;
 import org.pgregent.jdbc.RegentDataSource;
@@ -321,7 +322,7 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         command.addAll(user.map(postgres -> postgres.prefix(java)).orElse(java));
         ProcessBuilder builder =
                 new ProcessBuilder(command).directory(new File("/")).redirectError(ProcessBuilder.Redirect.DISCARD);
-        AsUser.stripSecrets(builder.environment());
+        ChildEnvironment.stripSecrets(builder.environment());
         Process process = builder.start();
         List<Node> nodes = IntStream.range(0, size)
                 .mapToObj(i -> new Node(

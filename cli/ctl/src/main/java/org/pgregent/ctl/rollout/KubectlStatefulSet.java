@@ -4,17 +4,15 @@ import com.fasterxml.jackson.core.JsonProcessingException;
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
-import java.io.InputStream;
-import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
 import org.pgregent.ctl.client.CtlException;
+import org.pgregent.host.Deadline;
+import org.pgregent.host.Subprocess;
 
 /** Accesses a StatefulSet with kubectl. Commands for the agents run inside a pod, using that pod's credentials. */
 public final class KubectlStatefulSet implements Nodes {
@@ -134,36 +132,20 @@ public final class KubectlStatefulSet implements Nodes {
         List<String> command = new ArrayList<>(kubectl);
         command.addAll(arguments);
         try {
-            Process process = new ProcessBuilder(command).start();
-            try {
-                process.getOutputStream().close();
-                FutureTask<String> out = read(process.getInputStream());
-                FutureTask<String> err = read(process.getErrorStream());
-                if (!process.waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS)) {
-                    throw new CtlException(
-                            "kubectl " + arguments.get(0) + " did not finish within " + TIMEOUT_SECONDS + " s");
-                }
-                if (process.exitValue() != 0) {
-                    throw new CtlException("kubectl " + arguments.get(0) + " failed: "
-                            + err.get().strip());
-                }
-                return out.get();
-            } finally {
-                process.destroyForcibly();
+            Subprocess.Result result =
+                    new Subprocess(command).separateErrors().run(Deadline.in(Duration.ofSeconds(TIMEOUT_SECONDS)));
+            if (result.code() != 0) {
+                throw new CtlException("kubectl " + arguments.get(0) + " failed: "
+                        + result.errors().strip());
             }
-        } catch (IOException | ExecutionException e) {
+            return result.output();
+        } catch (Subprocess.TimedOutException e) {
+            throw new CtlException("kubectl " + arguments.get(0) + " did not finish within " + TIMEOUT_SECONDS + " s");
+        } catch (IOException e) {
             throw new CtlException("kubectl cannot be run; it must be in PATH: " + e.getMessage());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new CtlException.Aborted();
         }
-    }
-
-    private static FutureTask<String> read(InputStream stream) {
-        FutureTask<String> text = new FutureTask<>(() -> new String(stream.readAllBytes(), StandardCharsets.UTF_8));
-        Thread reader = new Thread(text, "kubectl");
-        reader.setDaemon(true);
-        reader.start();
-        return text;
     }
 }

@@ -18,6 +18,7 @@ import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.ChildEnvironment;
 import org.pgregent.host.Jvm;
 import org.pgregent.host.LocalProcesses;
 import org.pgregent.host.Scratch;
@@ -172,7 +173,7 @@ public final class LocalCluster implements AutoCloseable {
                 .redirectErrorStream(true)
                 .redirectInput(Path.of("/dev/null").toFile())
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(node.log().toFile()));
-        AsUser.stripSecrets(builder.environment());
+        ChildEnvironment.stripSecrets(builder.environment());
         agents.put(node.number(), builder.start());
     }
 
@@ -207,15 +208,8 @@ public final class LocalCluster implements AutoCloseable {
         chownToUser(copy.getParent());
         Files.copy(original, copy);
         chownToUser(copy);
-        Process archiving = new ProcessBuilder(user.orElseThrow().prefix(Jvm.archiveCommand(copy)))
-                .redirectErrorStream(true)
-                .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-                .directory(Path.of("/").toFile())
-                .start();
-        // Give up after a timeout: the CDS archive only speeds up startup.
-        if (!archiving.waitFor(90, TimeUnit.SECONDS)) {
-            archiving.destroyForcibly();
-        }
+        // Ignore a failure: the CDS archive only speeds up startup.
+        user.orElseThrow().run(Jvm.archiveCommand(copy), new byte[0]);
     }
 
     public Optional<Process> agent(DemoNode node) {

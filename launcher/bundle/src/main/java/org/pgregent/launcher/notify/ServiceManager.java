@@ -1,6 +1,7 @@
 package org.pgregent.launcher.notify;
 
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -8,6 +9,8 @@ import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import org.pgregent.host.Deadline;
+import org.pgregent.host.Subprocess;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -91,12 +94,10 @@ public final class ServiceManager implements AutoCloseable {
             }
             List<String> command = new ArrayList<>(List.of("systemd-notify"));
             command.addAll(message.lines().toList());
-            new ProcessBuilder(command)
-                    .redirectErrorStream(true)
-                    .redirectOutput(ProcessBuilder.Redirect.DISCARD)
-                    .start()
-                    // Wait for the command, so that the messages stay in order.
-                    .waitFor(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+            // Wait for the command, so that the messages stay in order.
+            new Subprocess(command)
+                    .environment(Map.of("NOTIFY_SOCKET", socket))
+                    .run(Deadline.in(Duration.ofSeconds(TIMEOUT_SECONDS)));
         }
     }
 

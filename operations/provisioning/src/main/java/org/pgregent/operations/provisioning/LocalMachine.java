@@ -1,13 +1,18 @@
 package org.pgregent.operations.provisioning;
 
-import java.io.File;
 import java.io.IOException;
-import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.List;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.Deadline;
+import org.pgregent.host.Subprocess;
 
 /** The settings, the user postgres and the programs of the machine that is being set up. */
 public final class LocalMachine {
+    /** The longest that a program may take is the shutdown checkpoint of a large server. */
+    private static final Duration TIMEOUT = Duration.ofHours(1);
+
     private LocalMachine() {}
 
     public static String text(ClientConfig config, String key) throws SetupException {
@@ -23,13 +28,10 @@ public final class LocalMachine {
 
     /** Runs a program and returns its output. */
     public static String execute(String... command) throws IOException, InterruptedException {
-        Process process = new ProcessBuilder(command)
-                .redirectErrorStream(true)
-                .directory(new File("/"))
-                .start();
-        process.getOutputStream().close();
-        String output = new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8).strip();
-        if (process.waitFor() != 0) {
+        Subprocess.Result result =
+                new Subprocess(List.of(command)).inRootDirectory().run(Deadline.in(TIMEOUT));
+        String output = result.output().strip();
+        if (result.code() != 0) {
             throw new SetupException("'" + String.join(" ", command) + "' failed: " + output);
         }
         return output;

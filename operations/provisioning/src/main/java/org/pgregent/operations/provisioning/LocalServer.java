@@ -12,7 +12,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.host.AsUser;
+import org.pgregent.host.Subprocess;
 import org.pgregent.operations.backup.LocalWal;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.ServerLog;
@@ -63,7 +63,7 @@ public final class LocalServer {
 
     /** Returns the titles of the postmaster's children by their process IDs. */
     Map<String, String> processTitles() throws IOException, InterruptedException {
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .shell("ps -ww -o pid= -o args= --ppid \"$(head -1 \"$1/postmaster.pid\")\"", new byte[0], dataDir);
         if (result.code() != 0) {
             throw new SetupException("cannot list the processes of PostgreSQL ("
@@ -90,7 +90,7 @@ public final class LocalServer {
             return;
         }
         List<String> command = List.of(Path.of(binDir, "pg_ctl").toString(), "stop", "-m", "immediate", "-D", dataDir);
-        AsUser.Result result = LocalMachine.postgres().run(command, new byte[0]);
+        Subprocess.Result result = LocalMachine.postgres().run(command, new byte[0]);
         if (isRunning()) {
             throw new SetupException(
                     "PostgreSQL is still running (" + result.output().strip() + "): stop it, and repeat this command");
@@ -111,7 +111,7 @@ public final class LocalServer {
     }
 
     public String sql(String statements) throws IOException, InterruptedException {
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .shell(
                         PSQL,
                         statements.getBytes(StandardCharsets.UTF_8),
@@ -126,7 +126,7 @@ public final class LocalServer {
 
     /** Returns the agent's copy of the dynamic configuration, with which it starts if the DCS is empty. */
     public Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
-        AsUser.Result copy =
+        Subprocess.Result copy =
                 LocalMachine.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
         return Json.object(copy.output()).orElse(Map.of());
     }
@@ -134,7 +134,7 @@ public final class LocalServer {
     /** Makes PostgreSQL and a local PgBouncer read the TLS files again. The agent notices new ones by itself. */
     public void reloadCertificates() throws IOException, InterruptedException {
         if (Files.exists(Path.of(dataDir, "postmaster.pid"))) {
-            AsUser.Result result = LocalMachine.postgres()
+            Subprocess.Result result = LocalMachine.postgres()
                     .run(List.of(Path.of(binDir, "pg_ctl").toString(), "reload", "-D", dataDir), new byte[0]);
             if (result.code() != 0) {
                 throw new SetupException("PostgreSQL was not reloaded ("
@@ -150,7 +150,7 @@ public final class LocalServer {
 
     /** Replaces the configuration with which the stopped agent will fill an empty DCS. */
     public void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .shell(
                         "umask 077 && cat >\"$1.new\" && sync \"$1.new\" && mv \"$1.new\" \"$1\" && sync \"${1%/*}\"",
                         Json.spaced(document).getBytes(StandardCharsets.UTF_8), dataDir + "/patroni.dynamic.json");

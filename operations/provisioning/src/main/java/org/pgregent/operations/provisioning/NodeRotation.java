@@ -27,8 +27,8 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.dcs.spi.HostPort;
-import org.pgregent.host.AsUser;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.ServerState.Kind;
 import org.pgregent.pg.process.GenerationFile;
 
@@ -325,7 +325,7 @@ public final class NodeRotation {
     public static void eraseQuorum(ClientConfig config, Optional<Path> stateDir)
             throws IOException, InterruptedException {
         String dataDir = LocalMachine.text(config, "zookeeper.embedded.data_dir");
-        AsUser.Result result = LocalMachine.postgres()
+        Subprocess.Result result = LocalMachine.postgres()
                 .shell(
                         ERASE_QUORUM,
                         new byte[0],

@@ -12,7 +12,7 @@ import org.pgregent.core.cluster.RecoveryJson;
 import org.pgregent.core.cluster.RecoveryProof;
 import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.core.model.RecoveryNotice;
-import org.pgregent.host.AsUser;
+import org.pgregent.host.Subprocess;
 
 /** The records of {@code regent recover} in a quorum's data directory, which only the user postgres touches. */
 public record RecoveryRecords(Path directory) {
@@ -55,7 +55,7 @@ public record RecoveryRecords(Path directory) {
 
     public void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
         byte[] text = RecoveryJson.text(history).getBytes(StandardCharsets.UTF_8);
-        AsUser.Result result =
+        Subprocess.Result result =
                 LocalMachine.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);
         if (result.code() != 0) {
             throw new SetupException("cannot write " + directory.resolve(RecoveryJson.HISTORY_FILE) + " ("
