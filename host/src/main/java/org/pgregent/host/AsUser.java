@@ -16,6 +16,10 @@ public final class AsUser {
     /** Some programs sync or remove a whole directory tree. */
     private static final Duration TIMEOUT = Duration.ofMinutes(30);
 
+    private static final String REPLACE = """
+            umask 077 && mkdir -p "${1%/*}" && cat >"$1.new" && sync "$1.new" && mv -f "$1.new" "$1" && sync "${1%/*}"
+            """;
+
     private final String name;
     private final String uid;
     private final String gid;
@@ -81,6 +85,28 @@ public final class AsUser {
                 .inRootDirectory()
                 .input(input)
                 .run(Deadline.in(TIMEOUT));
+    }
+
+    /** Does what {@link AtomicFiles} does, but as this user, whose directory could have links to root's files. */
+    public void write(Path file, byte[] content) throws IOException, InterruptedException {
+        Result result = shell(REPLACE, content, file.toAbsolutePath().toString());
+        if (result.code() != 0) {
+            throw new IOException(file + " cannot be written as " + name + ": "
+                    + result.output().strip());
+        }
+    }
+
+    /** Reads a file as this user. Returns empty if it does not exist. */
+    public Optional<String> read(Path file) throws IOException, InterruptedException {
+        if (Files.notExists(file)) {
+            return Optional.empty();
+        }
+        Result result = run(List.of("cat", file.toString()), new byte[0]);
+        if (result.code() != 0) {
+            throw new IOException(
+                    file + " cannot be read as " + name + ": " + result.output().strip());
+        }
+        return Optional.of(result.output());
     }
 
     public boolean can(String test, Path path) throws IOException, InterruptedException {

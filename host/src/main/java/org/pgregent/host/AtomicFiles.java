@@ -1,15 +1,19 @@
 package org.pgregent.host;
 
 import java.io.IOException;
-import java.nio.ByteBuffer;
+import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
+import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.GroupPrincipal;
+import java.nio.file.attribute.PosixFileAttributeView;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.Optional;
 import java.util.Set;
 
 /** Writes files atomically: even after a crash or on a full disk, a file has its old or its complete new content. */
@@ -17,7 +21,7 @@ public final class AtomicFiles {
 
     public static final Set<PosixFilePermission> PRIVATE_FILE = PosixFilePermissions.fromString("rw-------");
     public static final Set<PosixFilePermission> PRIVATE_DIRECTORY = PosixFilePermissions.fromString("rwx------");
-    private static final Set<PosixFilePermission> GROUP_FILE = PosixFilePermissions.fromString("rw-r-----");
+    public static final Set<PosixFilePermission> GROUP_FILE = PosixFilePermissions.fromString("rw-r-----");
 
     private AtomicFiles() {}
 
@@ -30,24 +34,67 @@ public final class AtomicFiles {
         if (Files.isRegularFile(file) && hasContent(file, content)) {
             return false;
         }
-        Path draft = file.resolveSibling(file.getFileName() + ".new");
-        Files.deleteIfExists(draft);
+        overwrite(file, content, mode, Optional.empty());
+        return true;
+    }
+
+    /** Replaces the file whatever its content is, so that it also gets this mode and group. */
+    public static void overwrite(
+            Path file, byte[] content, Set<PosixFilePermission> mode, Optional<GroupPrincipal> group)
+            throws IOException {
+        Path draft = draftOf(file);
         try {
-            Files.createFile(draft, PosixFilePermissions.asFileAttribute(mode));
-            Files.setPosixFilePermissions(draft, mode);
-            try (FileChannel channel = FileChannel.open(draft, StandardOpenOption.WRITE)) {
-                ByteBuffer bytes = ByteBuffer.wrap(content);
-                while (bytes.hasRemaining()) {
-                    channel.write(bytes);
+            try (FileChannel channel = create(draft, content)) {
+                PosixFileAttributeView attributes =
+                        Files.getFileAttributeView(draft, PosixFileAttributeView.class, LinkOption.NOFOLLOW_LINKS);
+                if (group.isPresent()) {
+                    attributes.setGroup(group.get());
                 }
+                attributes.setPermissions(mode);
                 channel.force(true);
             }
-            Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+            rename(draft, file);
         } finally {
             Files.deleteIfExists(draft);
         }
-        sync(file.toAbsolutePath().getParent());
-        return true;
+    }
+
+    /** Replaces a private file without waiting for the disk. Use this for a cache, which a power failure may lose. */
+    public static void writeUnsynced(Path file, byte[] content) throws IOException {
+        Path draft = draftOf(file);
+        create(draft, content).close();
+        Files.move(draft, file, StandardCopyOption.ATOMIC_MOVE);
+    }
+
+    /** Renames a file or a directory durably. It replaces an existing file, and never copies. */
+    public static void rename(Path from, Path to) throws IOException {
+        Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
+        Path source = from.toAbsolutePath().getParent();
+        Path target = to.toAbsolutePath().getParent();
+        sync(target);
+        if (!source.equals(target)) {
+            sync(source);
+        }
+    }
+
+    private static Path draftOf(Path file) {
+        return file.resolveSibling(file.getFileName() + ".new");
+    }
+
+    /** The file is created and opened in one step, so that the directory's owner cannot put a link in its place. */
+    private static FileChannel create(Path file, byte[] content) throws IOException {
+        Files.deleteIfExists(file);
+        FileChannel channel = FileChannel.open(
+                file,
+                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
+                PosixFilePermissions.asFileAttribute(PRIVATE_FILE));
+        try {
+            Channels.newOutputStream(channel).write(content);
+            return channel;
+        } catch (IOException e) {
+            channel.close();
+            throw e;
+        }
     }
 
     private static boolean hasContent(Path file, byte[] wanted) throws IOException {

@@ -7,7 +7,6 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -334,15 +333,14 @@ public final class GuardProcess implements Guard, AutoCloseable {
     /** Installs guard.sh by a rename. Overwriting it would break a running guard, as bash reads it incrementally. */
     private Path installScript() throws IOException {
         Path script = directory.resolve("guard.sh");
-        Path draft = directory.resolve("guard.sh.new");
+
         try (InputStream resource = GuardProcess.class.getResourceAsStream("guard.sh")) {
             if (resource == null) {
                 throw new IOException("guard.sh is missing from the pgregent jar");
             }
-            Files.copy(resource, draft, StandardCopyOption.REPLACE_EXISTING);
+            AtomicFiles.write(script, resource.readAllBytes(), AtomicFiles.PRIVATE_DIRECTORY);
         }
-        Files.setPosixFilePermissions(draft, AtomicFiles.PRIVATE_DIRECTORY);
-        return Files.move(draft, script, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+        return script;
     }
 
     private void disconnect() {

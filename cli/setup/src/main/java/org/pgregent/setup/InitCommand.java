@@ -3,7 +3,6 @@ package org.pgregent.setup;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.security.GeneralSecurityException;
 import java.security.KeyPair;
 import java.util.ArrayList;
@@ -20,6 +19,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.operations.provisioning.Authority;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.Node;
@@ -395,7 +395,7 @@ public final class InitCommand extends SetupCommand {
                 NodeFiles.create(own.resolve(file.getKey()), file.getValue());
             }
         }
-        Files.move(draft, directory, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFiles.rename(draft, directory);
         System.out.println("""
                 Wrote the files of %s to %s. They contain the cluster's secrets.
                 %s

@@ -1,7 +1,6 @@
 package org.pgregent.setup;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -19,7 +18,6 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.host.Subprocess;
 import org.pgregent.operations.backup.ArchiveCatchUp;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.LocalWal;
@@ -102,14 +100,7 @@ final class SurvivorData {
     /** The archive itself does not show a gap at its end. */
     private Optional<Instant> recordedGap() throws IOException, InterruptedException {
         Path file = config.stateDir().orElseThrow().resolve(BackupRecords.FILE);
-        if (Files.notExists(file)) {
-            return Optional.empty();
-        }
-        Subprocess.Result content = LocalMachine.postgres().run(List.of("cat", file.toString()), new byte[0]);
-        if (content.code() != 0) {
-            throw new SetupException(file + " is unreadable: give it to the user postgres, or delete it");
-        }
-        return BackupRecords.gapIn(content.output());
+        return LocalMachine.postgres().read(file).flatMap(BackupRecords::gapIn);
     }
 
     private boolean hasOperatorsArchive(Map<String, Object> postgresql) {

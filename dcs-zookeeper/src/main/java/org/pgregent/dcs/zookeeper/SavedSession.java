@@ -1,18 +1,14 @@
 package org.pgregent.dcs.zookeeper;
 
 import java.io.IOException;
-import java.nio.channels.FileChannel;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
-import java.util.EnumSet;
 import java.util.HexFormat;
 import java.util.Optional;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -73,16 +69,8 @@ record SavedSession(long id, byte[] password, Duration ttl) {
         if (Files.exists(machineId)) {
             Files.copy(machineId, stateDir.resolve(MACHINE), StandardCopyOption.REPLACE_EXISTING);
         }
-        Path next = stateDir.resolve(FILE + ".new");
+
         String line = Long.toHexString(id) + " " + HexFormat.of().formatHex(password) + " " + ttl.toMillis() + "\n";
-        Files.deleteIfExists(next);
-        try (FileChannel channel = FileChannel.open(
-                next,
-                EnumSet.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
-            channel.write(StandardCharsets.US_ASCII.encode(line));
-            channel.force(true);
-        }
-        Files.move(next, stateDir.resolve(FILE), StandardCopyOption.ATOMIC_MOVE);
+        AtomicFiles.write(stateDir.resolve(FILE), line, AtomicFiles.PRIVATE_FILE);
     }
 }

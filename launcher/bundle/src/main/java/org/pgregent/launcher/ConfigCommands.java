@@ -5,11 +5,9 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.nio.file.LinkOption;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -17,7 +15,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.config.HostCheck;
 import org.pgregent.config.LauncherConfig;
@@ -41,6 +38,7 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.launcher.run.DynamicConfigFile;
 import org.pgregent.pg.config.ConnInfo;
 import org.pgregent.pg.config.PgConfig;
@@ -276,19 +274,8 @@ final class ConfigCommands {
             out.print(text);
             return;
         }
-        Path target = file.get();
-        Path temporary = Files.createTempFile(
-                target.toAbsolutePath().getParent(),
-                target.getFileName() + ".",
-                ".new",
-                PosixFilePermissions.asFileAttribute(Set.copyOf(PosixFilePermissions.fromString("rw-------"))));
-        try {
-            // The owner of the directory could have replaced the new file by a symbolic link.
-            Files.writeString(temporary, text, LinkOption.NOFOLLOW_LINKS);
-            Files.move(temporary, target, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
-        } finally {
-            Files.deleteIfExists(temporary);
-        }
+        AtomicFiles.overwrite(
+                file.get(), text.getBytes(StandardCharsets.UTF_8), AtomicFiles.PRIVATE_FILE, Optional.empty());
     }
 
     private static String hostName() {

@@ -27,7 +27,6 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
 import org.pgregent.host.Ownership;
-import org.pgregent.host.Subprocess;
 
 /**
  * Lets an agent started as root continue as the owner of the data directory. That user may be unable to read the
@@ -35,9 +34,6 @@ import org.pgregent.host.Subprocess;
  * state directory. The user, not root, writes the copies, which prevents symlink attacks on root.
  */
 final class PrivilegeDrop {
-
-    private static final String WRITE =
-            "umask 077 && mkdir -p \"${1%/*}\" && cat >\"$1.new\" && mv -f \"$1.new\" \"$1\"";
 
     private final RegentSection own;
     private final Path dataDir;
@@ -72,9 +68,9 @@ final class PrivilegeDrop {
         createDirectories(user);
         Path stagingDir = own.stateDir().resolve("program");
         Path file = stagingDir.resolve("config.yml");
-        write(user, file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
+        user.write(file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
         Path variablesFile = stagingDir.resolve("variables.json");
-        write(user, variablesFile, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
+        user.write(variablesFile, Json.spaced(variables).getBytes(StandardCharsets.UTF_8));
         List<String> classPath = new ArrayList<>();
         for (String classPathEntry : Jvm.ownClassPath().split(":")) {
             classPath.add(readable(user, Path.of(classPathEntry).toAbsolutePath(), stagingDir)
@@ -157,7 +153,7 @@ final class PrivilegeDrop {
         // Remove the copies from an earlier start, because some of those plug-ins may have been deleted since.
         user.shell("rm -rf \"$1\" && mkdir -p -m 700 \"$1\"", new byte[0], copies.toString());
         for (Path file : files) {
-            write(user, copies.resolve(directory.relativize(file).toString()), Files.readAllBytes(file));
+            user.write(copies.resolve(directory.relativize(file).toString()), Files.readAllBytes(file));
         }
         return copies;
     }
@@ -259,18 +255,10 @@ final class PrivilegeDrop {
         }
         Path copy = stagingDir.resolve(classPathEntry.getFileName().toString());
         if (!Files.exists(copy) || Files.mismatch(copy, classPathEntry) >= 0) {
-            write(user, copy, Files.readAllBytes(classPathEntry));
+            user.write(copy, Files.readAllBytes(classPathEntry));
             // Ignore a failure: the CDS archive only speeds up startup.
             user.run(Jvm.archiveCommand(copy), new byte[0]);
         }
         return copy;
-    }
-
-    private static void write(AsUser user, Path file, byte[] content) throws IOException, InterruptedException {
-        Subprocess.Result result = user.shell(WRITE, content, file.toString());
-        if (result.code() != 0) {
-            throw new IOException(file + " cannot be written as " + user.name() + ": "
-                    + result.output().strip());
-        }
     }
 }

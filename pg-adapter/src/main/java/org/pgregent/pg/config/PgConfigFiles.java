@@ -4,7 +4,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -232,7 +231,7 @@ public final class PgConfigFiles {
             return;
         }
         if (ConfFile.isForeign(conf.path())) {
-            Files.move(conf.path(), base, StandardCopyOption.ATOMIC_MOVE);
+            AtomicFiles.rename(conf.path(), base);
             AtomicFiles.sync(base.getParent());
             return;
         }

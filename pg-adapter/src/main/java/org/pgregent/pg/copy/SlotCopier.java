@@ -377,7 +377,6 @@ public final class SlotCopier {
                 ? from
                 : Files.move(from, to.resolveSibling(to.getFileName() + ".new"), StandardCopyOption.REPLACE_EXISTING);
         AtomicFiles.sync(draft);
-        Files.move(draft, to, StandardCopyOption.ATOMIC_MOVE);
-        AtomicFiles.sync(to.getParent());
+        AtomicFiles.rename(draft, to);
     }
 }

@@ -52,8 +52,7 @@ public record WalSpool(PgConfig config) {
                 }
                 Path draft = Files.copy(file, directory.resolve(DRAFT), StandardCopyOption.REPLACE_EXISTING);
                 AtomicFiles.sync(draft);
-                Files.move(draft, directory.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-                AtomicFiles.sync(directory);
+                AtomicFiles.rename(draft, directory.resolve(name));
                 kept.add(name);
             }
         } catch (IOException e) {

@@ -163,7 +163,7 @@ public record DataDirectoryContent(Path dataDir) {
         Path next = link.resolveSibling(link.getFileName() + ".new");
         Files.deleteIfExists(next);
         Files.createSymbolicLink(next, target);
-        Files.move(next, link, StandardCopyOption.ATOMIC_MOVE, StandardCopyOption.REPLACE_EXISTING);
+        AtomicFiles.rename(next, link);
     }
 
     static Path aside(Path directory) {

@@ -4,8 +4,6 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
@@ -19,6 +17,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
+import org.pgregent.host.AtomicFiles;
 
 /**
  * Changes the embedded ZooKeeper servers without restarting an agent. A new list is written to the DCS, where the other
@@ -162,11 +161,7 @@ public final class QuorumAdmin {
     }
 
     private void write(ServerList list) throws IOException {
-        Path next = directory.resolve(ServerList.FILE + ".new");
-        Files.deleteIfExists(next);
-        Files.writeString(next, list.text(), StandardOpenOption.CREATE_NEW, StandardOpenOption.SYNC);
-        Files.setPosixFilePermissions(next, PosixFilePermissions.fromString("rw-r--r--"));
-        Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFiles.write(file, list.text(), PosixFilePermissions.fromString("rw-r--r--"));
     }
 
     private static CtlException failure(Exception e) {

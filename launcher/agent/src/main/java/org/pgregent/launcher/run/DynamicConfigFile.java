@@ -1,18 +1,16 @@
 package org.pgregent.launcher.run;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.PosixFilePermission;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.PostgresView.DataDir;
+import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,7 +18,6 @@ import org.slf4j.LoggerFactory;
 public final class DynamicConfigFile {
 
     private static final Logger LOG = LoggerFactory.getLogger(DynamicConfigFile.class);
-    private static final Set<PosixFilePermission> PRIVATE = PosixFilePermissions.fromString("rw-------");
 
     private final Path file;
     private Optional<Map<String, Object>> written = Optional.empty();
@@ -66,12 +63,9 @@ public final class DynamicConfigFile {
                 || cycle.node().runningTask().isPresent()) {
             return;
         }
-        Path tempFile = file.resolveSibling(file.getFileName() + ".new");
         try {
-            Files.deleteIfExists(tempFile);
-            Files.createFile(tempFile, PosixFilePermissions.asFileAttribute(PRIVATE));
-            Files.writeString(tempFile, Json.spaced(now.get()));
-            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
+            // The HA loop must not wait for a busy disk.
+            AtomicFiles.writeUnsynced(file, Json.spaced(now.get()).getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
             LOG.warn(
                     "Cannot save a copy of the dynamic configuration to {}; will retry at its next change: {}",

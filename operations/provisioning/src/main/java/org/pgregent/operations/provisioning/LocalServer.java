@@ -150,12 +150,9 @@ public final class LocalServer {
 
     /** Replaces the configuration with which the stopped agent will fill an empty DCS. */
     public void saveDynamicConfiguration(Map<String, Object> document) throws IOException, InterruptedException {
-        Subprocess.Result result = LocalMachine.postgres()
-                .shell(
-                        "umask 077 && cat >\"$1.new\" && sync \"$1.new\" && mv \"$1.new\" \"$1\" && sync \"${1%/*}\"",
-                        Json.spaced(document).getBytes(StandardCharsets.UTF_8), dataDir + "/patroni.dynamic.json");
-        if (result.code() != 0) {
-            throw new SetupException(result.output().strip());
-        }
+        LocalMachine.postgres()
+                .write(
+                        Path.of(dataDir, "patroni.dynamic.json"),
+                        Json.spaced(document).getBytes(StandardCharsets.UTF_8));
     }
 }

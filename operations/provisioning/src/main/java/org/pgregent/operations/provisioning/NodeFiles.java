@@ -7,10 +7,11 @@ import java.io.IOException;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.FileSystems;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
+import java.nio.file.attribute.GroupPrincipal;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.GeneralSecurityException;
 import java.security.PrivateKey;
@@ -19,6 +20,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.pgregent.config.ServerList;
@@ -233,22 +235,21 @@ public final class NodeFiles {
 
     /** Replaces a file of the configuration directory atomically and durably. */
     public static void replace(Path file, String content) throws IOException {
-        Path next = file.resolveSibling(file.getFileName() + ".new");
-        Files.deleteIfExists(next);
-        create(next, content);
-        if (!file.endsWith(CA_KEY)) {
-            shareWithPostgres(next);
+        byte[] bytes = content.getBytes(StandardCharsets.UTF_8);
+        if (file.endsWith(CA_KEY)) {
+            AtomicFiles.overwrite(file, bytes, AtomicFiles.PRIVATE_FILE, Optional.empty());
+        } else {
+            AtomicFiles.overwrite(file, bytes, AtomicFiles.GROUP_FILE, Optional.of(postgresGroup()));
         }
-        Files.move(next, file, StandardCopyOption.ATOMIC_MOVE);
-        AtomicFiles.sync(file.toAbsolutePath().getParent());
     }
 
     /** Lets the agent and PostgreSQL read a file, but not change it. */
     public static void shareWithPostgres(Path file) throws IOException {
-        Files.setAttribute(
-                file,
-                "posix:group",
-                file.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByGroupName("postgres"));
-        Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rw-r-----"));
+        Files.setAttribute(file, "posix:group", postgresGroup());
+        Files.setPosixFilePermissions(file, AtomicFiles.GROUP_FILE);
+    }
+
+    private static GroupPrincipal postgresGroup() throws IOException {
+        return FileSystems.getDefault().getUserPrincipalLookupService().lookupPrincipalByGroupName("postgres");
     }
 }

@@ -12,14 +12,9 @@ import org.pgregent.core.cluster.RecoveryJson;
 import org.pgregent.core.cluster.RecoveryProof;
 import org.pgregent.core.model.QuorumRecovery;
 import org.pgregent.core.model.RecoveryNotice;
-import org.pgregent.host.Subprocess;
 
 /** The records of {@code regent recover} in a quorum's data directory, which only the user postgres touches. */
 public record RecoveryRecords(Path directory) {
-
-    private static final String WRITE = """
-            umask 077 && mkdir -p "$1" && cd "$1" && cat >"$2.new" && sync "$2.new" && mv "$2.new" "$2" && sync .
-            """;
 
     public static RecoveryRecords of(ClientConfig config) throws SetupException {
         return new RecoveryRecords(Path.of(LocalMachine.text(config, "zookeeper.embedded.data_dir")));
@@ -55,12 +50,7 @@ public record RecoveryRecords(Path directory) {
 
     public void save(List<QuorumRecovery> history) throws IOException, InterruptedException {
         byte[] text = RecoveryJson.text(history).getBytes(StandardCharsets.UTF_8);
-        Subprocess.Result result =
-                LocalMachine.postgres().shell(WRITE, text, directory.toString(), RecoveryJson.HISTORY_FILE);
-        if (result.code() != 0) {
-            throw new SetupException("cannot write " + directory.resolve(RecoveryJson.HISTORY_FILE) + " ("
-                    + result.output().strip() + "): correct that, and repeat this command");
-        }
+        LocalMachine.postgres().write(directory.resolve(RecoveryJson.HISTORY_FILE), text);
     }
 
     private <T> Optional<T> read(String name, Function<String, Optional<T>> parser)

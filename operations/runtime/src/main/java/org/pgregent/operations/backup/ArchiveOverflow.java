@@ -1,13 +1,12 @@
 package org.pgregent.operations.backup;
 
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.config.WhenDiskFull;
@@ -63,7 +62,7 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
                 disk.usable() >> 20);
         for (String segment : segments) {
             try {
-                Files.move(wal.readyMark(segment), wal.doneMark(segment), StandardCopyOption.ATOMIC_MOVE);
+                AtomicFiles.rename(wal.readyMark(segment), wal.doneMark(segment));
             } catch (NoSuchFileException e) {
                 LOG.debug("{} has been archived meanwhile", segment, e);
             }

@@ -137,14 +137,13 @@ record Installation(NewData data, Path journals) {
             case "link" -> {
                 Path draft = NewData.sibling(from, ".new");
                 Files.deleteIfExists(draft);
-                Files.move(Files.createSymbolicLink(draft, to), from, StandardCopyOption.ATOMIC_MOVE);
+                AtomicFiles.rename(Files.createSymbolicLink(draft, to), from);
             }
             default -> {
                 if (Files.notExists(to.getParent())) {
                     AtomicFiles.createPrivateDirectory(to.getParent());
                 }
-                Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
-                AtomicFiles.sync(to.getParent());
+                AtomicFiles.rename(from, to);
             }
         }
         AtomicFiles.sync(from.getParent());
