@@ -18,6 +18,7 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.ProgramOptions;
 import org.pgregent.core.model.ProgramOptions.Program;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.config.PgConfig.Network;
@@ -192,6 +193,6 @@ final class PostgresSection {
     private Path pgpass(Path stateDir) {
         Path home = Path.of(System.getProperty("user.home", "/"));
         return section.path("pgpass")
-                .orElse(Files.isWritable(home) ? home.resolve("pgpass") : stateDir.resolve("pgpass"));
+                .orElse(Files.isWritable(home) ? home.resolve("pgpass") : StateEntry.PASSWORDS.in(stateDir));
     }
 }

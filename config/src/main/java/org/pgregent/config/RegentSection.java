@@ -11,6 +11,7 @@ import java.util.Optional;
 import org.pgregent.config.schema.Section;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DrainKey;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PoolerConfig;
 
 /** The {@code regent} section, which Patroni ignores. {@code minimumTtl} is the lowest ttl this node accepts. */
@@ -69,8 +70,8 @@ public record RegentSection(
     }
 
     /** Returns a subdirectory of the state directory. Creates both if necessary and always sets their mode to 0700. */
-    public Path privateDirectory(String name) throws IOException {
-        Path directory = stateDir.resolve(name);
+    public Path privateDirectory(StateEntry entry) throws IOException {
+        Path directory = entry.in(stateDir);
         for (Path each : List.of(stateDir, directory)) {
             Files.createDirectories(each);
             Files.setPosixFilePermissions(each, PosixFilePermissions.fromString("rwx------"));

@@ -17,6 +17,7 @@ import org.pgregent.core.port.Guard;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.PgProcess;
@@ -53,7 +54,7 @@ public final class GuardProcess implements Guard, AutoCloseable {
 
     public GuardProcess(PgConfig config) {
         this.config = config;
-        this.directory = config.directories().stateDir().resolve("guard");
+        this.directory = StateEntry.GUARD.in(config.directories().stateDir());
         this.watchdog = new Watchdog(directory.resolve("watchdog"));
     }
 

@@ -27,6 +27,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Scripts;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigCheck;
 import org.pgregent.pg.config.ParameterCheck;
@@ -183,7 +184,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         this.archiver = new HistoryArchiver(config.dataDir(), skipped, sql);
         this.promotion = new PgPromotion(
                 config.dataDir(),
-                new MarkerFile(config.directories().stateDir().resolve("promoting"), config.dataDir()),
+                new MarkerFile(StateEntry.PROMOTING.in(config.directories().stateDir()), config.dataDir()),
                 process,
                 controlData,
                 files,
@@ -203,7 +204,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
                 new ClientGate(files, passwords));
         this.senders = new WalSenders(sql);
         this.stalls = new StallWatcher(() -> observer.replicationOfPrimary(server.applied()));
-        this.catchUpPending = new MarkerFile(config.directories().stateDir().resolve("fresh-copy"));
+        this.catchUpPending =
+                new MarkerFile(StateEntry.FRESH_COPY.in(config.directories().stateDir()));
         this.replaced =
                 new ReplacedServer(process, dataDirectory, controlData, files, catchUpPending, this::observeNow);
         this.parts = new ServerParts(

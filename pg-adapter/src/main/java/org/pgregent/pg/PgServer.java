@@ -14,6 +14,7 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.ClientGate;
 import org.pgregent.pg.config.ConfigPlan;
 import org.pgregent.pg.config.Gucs;
@@ -85,7 +86,8 @@ final class PgServer {
         this.skipped = skipped;
         this.scripts = scripts;
         this.gate = gate;
-        this.clientsHeld = new MarkerFile(config.directories().stateDir().resolve("clients-held"), config.dataDir());
+        this.clientsHeld =
+                new MarkerFile(StateEntry.CLIENTS_HELD.in(config.directories().stateDir()), config.dataDir());
         this.readiness = new ReadinessWaiter(config, process, probe);
         this.startParameters = new StartParameters(controlData);
         this.restoreTimeout = new RestoreTimeout(config.dataDir(), process);

@@ -31,6 +31,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.sql.LocalSql;
 
 /** Tests that PostgreSQL recovers from the states in which a crash or power failure leaves the data directory. */
@@ -116,7 +117,7 @@ class AfterCrashIT {
         startStandby();
         assertThat(a.postgres.observe(LONG).isPrimary()).isTrue();
         crashWithOpenSubtransactions(70);
-        Path marker = a.config.directories().stateDir().resolve("primary-timeline");
+        Path marker = StateEntry.PRIMARY_TIMELINE.in(a.config.directories().stateDir());
         String own = Files.readString(marker);
         Files.writeString(marker, "other 1");
         a.postgres.recoverCrashIfNeeded(following(b), LONG);

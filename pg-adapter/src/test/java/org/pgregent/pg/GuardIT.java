@@ -28,6 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.GuardView;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.pg.sql.LocalSql;
 import org.slf4j.Logger;
@@ -85,7 +86,7 @@ class GuardIT {
     }
 
     private Path guardFile(String name) {
-        return node.config.directories().stateDir().resolve("guard").resolve(name);
+        return StateEntry.GUARD.in(node.config.directories().stateDir()).resolve(name);
     }
 
     private long guardPid() throws Exception {

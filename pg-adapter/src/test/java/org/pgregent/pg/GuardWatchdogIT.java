@@ -19,6 +19,7 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.testkit.WatchdogPipe;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.WatchdogConfig.Mode;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.BootClock;
@@ -74,7 +75,7 @@ class GuardWatchdogIT {
     }
 
     private Path guardDirectory() {
-        return config.directories().stateDir().resolve("guard");
+        return StateEntry.GUARD.in(config.directories().stateDir());
     }
 
     private void killGuard() throws Exception {

@@ -47,6 +47,7 @@ import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.PgVersions;
@@ -127,7 +128,8 @@ class PgPostgresIT {
 
         assertThat(a.query("SELECT setting = boot_val FROM pg_settings WHERE name = 'max_locks_per_transaction'"))
                 .isEqualTo("t");
-        String log = Files.readString(a.config.directories().stateDir().resolve("postmaster.log"));
+        String log =
+                Files.readString(StateEntry.SERVER_LOG.in(a.config.directories().stateDir()));
         assertThat(log.contains("flush-unlogged")).as(log).isEqualTo(TestedPostgres.major() >= 19);
     }
 
@@ -629,7 +631,7 @@ class PgPostgresIT {
     void aDatabaseRestoredAfterAFailedCloneSurvivesTheNextAttempt() throws Exception {
         a.primary();
         a.postgres.stop(StopMode.FAST, LONG);
-        Path unfinished = a.config.directories().stateDir().resolve("unfinished");
+        Path unfinished = StateEntry.UNFINISHED.in(a.config.directories().stateDir());
         Path home = a.dataDir().getParent();
         Files.writeString(unfinished, a.dataDir() + "\n");
         Files.setPosixFilePermissions(home, PosixFilePermissions.fromString("r-x------"));

@@ -9,6 +9,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.host.StateEntry;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -20,12 +21,10 @@ public final class MembersSocket implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(MembersSocket.class);
 
-    public static final String FILE = "members.socket";
-
     private final Thread thread;
 
     public MembersSocket(Path stateDir, RestApi api) {
-        thread = new Thread(() -> serve(stateDir.resolve(FILE), api), "members-socket");
+        thread = new Thread(() -> serve(StateEntry.MEMBERS_SOCKET.in(stateDir), api), "members-socket");
         thread.setDaemon(true);
         thread.start();
     }
@@ -46,7 +45,7 @@ public final class MembersSocket implements AutoCloseable {
         try (caller) {
             caller.write(StandardCharsets.UTF_8.encode(Json.spaced(api.members())));
         } catch (IOException e) {
-            LOG.debug("A caller of {} has not waited for the answer", FILE, e);
+            LOG.debug("A caller of {} has not waited for the answer", StateEntry.MEMBERS_SOCKET, e);
         }
     }
 

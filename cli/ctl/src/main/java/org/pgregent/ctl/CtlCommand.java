@@ -21,7 +21,7 @@ import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.rest.MembersSocket;
+import org.pgregent.host.StateEntry;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParentCommand;
@@ -128,7 +128,7 @@ abstract class CtlCommand implements Callable<Integer> {
     private static Optional<Map<String, Object>> askLocalAgent(Path stateDir) {
         FutureTask<byte[]> answer = new FutureTask<>(() -> {
             try (SocketChannel agent =
-                    SocketChannel.open(UnixDomainSocketAddress.of(stateDir.resolve(MembersSocket.FILE)))) {
+                    SocketChannel.open(UnixDomainSocketAddress.of(StateEntry.MEMBERS_SOCKET.in(stateDir)))) {
                 return Channels.newInputStream(agent).readNBytes(4 << 20);
             }
         });

@@ -18,7 +18,7 @@ import java.util.Map;
 import java.util.concurrent.FutureTask;
 import java.util.jar.JarFile;
 import java.util.regex.Pattern;
-import org.pgregent.rest.MembersSocket;
+import org.pgregent.host.StateEntry;
 
 /**
  * Loads regentctl's classes for the JVM's class data sharing (CDS) archive. It runs commands against a fake member,
@@ -94,7 +94,7 @@ final class CtlWarmUp {
                 - true
             """.formatted(directory));
         try (ServerSocketChannel agent = ServerSocketChannel.open(StandardProtocolFamily.UNIX)
-                .bind(UnixDomainSocketAddress.of(directory.resolve(MembersSocket.FILE)))) {
+                .bind(UnixDomainSocketAddress.of(StateEntry.MEMBERS_SOCKET.in(directory)))) {
             CtlCommand.THREADS.execute(new FutureTask<>(() -> {
                 try (SocketChannel caller = agent.accept()) {
                     return caller.write(StandardCharsets.UTF_8.encode(ANSWERS.getOrDefault("/cluster", "")));

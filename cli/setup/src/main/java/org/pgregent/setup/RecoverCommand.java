@@ -38,6 +38,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.ExposedBackups;
 import org.pgregent.operations.provisioning.LocalMachine;
@@ -47,7 +48,6 @@ import org.pgregent.operations.provisioning.NodeFiles;
 import org.pgregent.operations.provisioning.NodeRotation;
 import org.pgregent.operations.provisioning.RecoveryRecords;
 import org.pgregent.operations.provisioning.SetupException;
-import org.pgregent.pg.process.GenerationFile;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
@@ -87,7 +87,13 @@ public final class RecoverCommand extends SetupCommand {
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE));
         LocalServer server = new LocalServer(config);
         Evidence evidence = Evidence.of(Json.object(LocalMachine.postgres()
-                        .run(List.of("cat", config.stateDir().orElseThrow() + "/evidence"), new byte[0])
+                        .run(
+                                List.of(
+                                        "cat",
+                                        StateEntry.EVIDENCE
+                                                .in(config.stateDir().orElseThrow())
+                                                .toString()),
+                                new byte[0])
                         .output())
                 .orElse(Map.of()));
         // This node's list lacks the machines that were invited since its last refresh.
@@ -176,7 +182,8 @@ public final class RecoverCommand extends SetupCommand {
     private static boolean onGenerationWork(ClientConfig config, String... program)
             throws IOException, InterruptedException {
         List<String> command = new ArrayList<>(List.of(program));
-        command.add(config.stateDir().orElseThrow().resolve(GenerationFile.WORK).toString());
+        command.add(
+                StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow()).toString());
         return LocalMachine.postgres().run(command, new byte[0]).code() == 0;
     }
 
@@ -188,8 +195,9 @@ public final class RecoverCommand extends SetupCommand {
         }
         // The agent then undoes the upgrade, like one that was never committed.
         if (held && !onGenerationWork(config, "sed", "-i", "s/\"HOLD\"/\"CONVERT\"/")) {
-            throw new SetupException("cannot change " + GenerationFile.WORK + " in "
-                    + config.stateDir().orElseThrow() + ": free some space, and repeat this command");
+            throw new SetupException("cannot change "
+                    + StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow())
+                    + ": free some space, and repeat this command");
         }
     }
 

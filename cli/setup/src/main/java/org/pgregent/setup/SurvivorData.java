@@ -18,6 +18,7 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.ArchiveCatchUp;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.LocalWal;
@@ -99,7 +100,7 @@ final class SurvivorData {
 
     /** The archive itself does not show a gap at its end. */
     private Optional<Instant> recordedGap() throws IOException, InterruptedException {
-        Path file = config.stateDir().orElseThrow().resolve(BackupRecords.FILE);
+        Path file = StateEntry.BACKUP_RECORDS.in(config.stateDir().orElseThrow());
         return LocalMachine.postgres().read(file).flatMap(BackupRecords::gapIn);
     }
 

@@ -27,6 +27,7 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
 import org.pgregent.host.Ownership;
+import org.pgregent.host.StateEntry;
 
 /**
  * Lets an agent started as root continue as the owner of the data directory. That user may be unable to read the
@@ -66,7 +67,7 @@ final class PrivilegeDrop {
     List<String> prepare() throws ConfigException, IOException, InterruptedException {
         AsUser user = user();
         createDirectories(user);
-        Path stagingDir = own.stateDir().resolve("program");
+        Path stagingDir = StateEntry.PROGRAM.in(own.stateDir());
         Path file = stagingDir.resolve("config.yml");
         user.write(file, Json.spaced(document.values()).getBytes(StandardCharsets.UTF_8));
         Path variablesFile = stagingDir.resolve("variables.json");

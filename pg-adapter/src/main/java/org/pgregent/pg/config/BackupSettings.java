@@ -7,6 +7,7 @@ import java.util.Optional;
 import java.util.stream.Collectors;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.host.StateEntry;
 
 /**
  * The section {@code postgresql.backup} of the dynamic configuration, which {@code regentctl backup enable} writes. Anyone can
@@ -33,8 +34,6 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
 
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
     public static final String NO_ARCHIVE = "true";
-
-    private static final String DIRECTORY = "backup";
 
     public static Optional<BackupSettings> of(Map<String, Object> postgresql) {
         Map<String, Object> section = new DynamicConfig(postgresql).section(KEY);
@@ -75,7 +74,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     }
 
     public static Path directory(PgConfig config) {
-        return config.directories().stateDir().resolve(DIRECTORY);
+        return StateEntry.BACKUP.in(config.directories().stateDir());
     }
 
     public Path file(PgConfig config) {
@@ -83,7 +82,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     }
 
     private Path file(Path stateDir) {
-        return stateDir.resolve(DIRECTORY).resolve(id + ".conf");
+        return StateEntry.BACKUP.in(stateDir).resolve(id + ".conf");
     }
 
     /** Returns the beginning of a command line of pgBackRest. */

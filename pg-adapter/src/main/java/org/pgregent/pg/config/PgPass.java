@@ -12,6 +12,7 @@ import org.pgregent.core.model.HostAndPort;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PgConfig.Credentials;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.DataDirectory;
@@ -35,7 +36,7 @@ public final class PgPass {
 
     public PgPass(PgConfig.Directories directories, PgConfig.Authentication users) {
         this.file = directories.pgpass();
-        this.services = directories.stateDir().resolve("pg_service.conf");
+        this.services = StateEntry.SERVICES.in(directories.stateDir());
         this.users = users;
     }
 

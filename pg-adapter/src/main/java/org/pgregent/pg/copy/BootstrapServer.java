@@ -17,6 +17,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -111,7 +112,7 @@ public final class BootstrapServer {
 
     private Path rules() throws PostgresException {
         String user = '"' + passwords.users().superuser().username().replace("\"", "\"\"") + '"';
-        Path file = config.directories().stateDir().resolve("bootstrap_hba.conf");
+        Path file = StateEntry.BOOTSTRAP_RULES.in(config.directories().stateDir());
         try {
             AtomicFiles.write(file, "local all " + user + " trust\n", AtomicFiles.PRIVATE_FILE);
             return file;

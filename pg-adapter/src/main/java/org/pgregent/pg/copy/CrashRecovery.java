@@ -18,6 +18,7 @@ import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.Gucs;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.config.RecoveryFiles;
@@ -50,8 +51,8 @@ public final class CrashRecovery {
         this.dataDir = dataDir;
         this.files = files;
         this.controlData = controlData;
-        this.ownCheckpoint = new MarkerFile(stateDir.resolve("own-checkpoint"), dataDir);
-        this.primaryTimeline = new MarkerFile(stateDir.resolve("primary-timeline"));
+        this.ownCheckpoint = new MarkerFile(StateEntry.OWN_CHECKPOINT.in(stateDir), dataDir);
+        this.primaryTimeline = new MarkerFile(StateEntry.PRIMARY_TIMELINE.in(stateDir));
     }
 
     public void run(Deadline deadline) throws PostgresException, InterruptedException {

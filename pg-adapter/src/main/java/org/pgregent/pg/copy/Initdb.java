@@ -10,6 +10,7 @@ import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
 import org.pgregent.pg.process.Commands;
@@ -40,7 +41,7 @@ public final class Initdb {
 
     void run(Map<String, String> environment, Deadline deadline) throws PostgresException, InterruptedException {
         Path initdb = programs.find("initdb");
-        Path passwordFile = config.directories().stateDir().resolve("initdb.pw");
+        Path passwordFile = StateEntry.INITDB_PASSWORD.in(config.directories().stateDir());
         try {
             List<String> command = command(initdb, passwordFile);
             LOG.info("Running initdb to create the data directory {}", config.dataDir());

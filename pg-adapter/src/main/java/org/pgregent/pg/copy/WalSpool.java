@@ -13,6 +13,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.LateArchiver;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ControlData;
@@ -97,6 +98,6 @@ public record WalSpool(PgConfig config) {
     }
 
     private Path root() {
-        return config.directories().stateDir().resolve("unarchived-wal");
+        return StateEntry.UNARCHIVED_WAL.in(config.directories().stateDir());
     }
 }

@@ -10,6 +10,7 @@ import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.StateEntry;
 
 /** The marker files in the state directory that record whether the data directory is being populated or rewound. */
 public final class DataDirectoryMarkers {
@@ -48,10 +49,10 @@ public final class DataDirectoryMarkers {
 
     DataDirectoryMarkers(Path dataDir, Path stateDir) {
         this.dataDir = dataDir;
-        this.unfinished = stateDir.resolve("unfinished");
-        this.tablespaces = stateDir.resolve("unfinished.tablespaces");
-        this.rewinding = stateDir.resolve("rewinding");
-        this.filling = stateDir.resolve("filling");
+        this.unfinished = StateEntry.UNFINISHED.in(stateDir);
+        this.tablespaces = StateEntry.UNFINISHED_TABLESPACES.in(stateDir);
+        this.rewinding = StateEntry.REWINDING.in(stateDir);
+        this.filling = StateEntry.FILLING.in(stateDir);
     }
 
     /** Returns the marker file that an operator deletes to make the agent use the data directory as it is. */

@@ -11,9 +11,6 @@ import org.pgregent.host.AtomicFiles;
 public final class GenerationFile {
     public static final String NAME = "pgregent.generation";
 
-    /** This file exists in the state directory while the node has work for another generation. */
-    public static final String WORK = "generation-work.json";
-
     private GenerationFile() {}
 
     public static Optional<Generation> read(Path dataDir) throws IOException {

@@ -17,6 +17,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.ChildEnvironment;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.ProcFs;
+import org.pgregent.host.StateEntry;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,7 +51,7 @@ public final class PgProcess implements AutoCloseable {
     public PgProcess(Programs programs, Path dataDir, Path stateDir) {
         this.programs = programs;
         this.dataDir = dataDir;
-        this.log = new ServerLog(stateDir.resolve(ServerLog.NAME), dataDir);
+        this.log = new ServerLog(StateEntry.SERVER_LOG.in(stateDir), dataDir);
         this.processes = new ServerProcesses(dataDir, programs.serverName());
         this.watcher = new ExitWatcher(processes);
     }

@@ -24,9 +24,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class ServerLog {
 
-    /** The name of the log in the state directory. */
-    public static final String NAME = "postmaster.log";
-
     private static final Logger LOG = LoggerFactory.getLogger(ServerLog.class);
     private static final long LIMIT_BYTES = 16 << 20;
     /** The lines of a whole log may not fit into the agent's heap. */

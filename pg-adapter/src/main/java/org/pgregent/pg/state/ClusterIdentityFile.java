@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -22,7 +23,7 @@ public final class ClusterIdentityFile {
     private volatile List<String> known;
 
     public ClusterIdentityFile(Path stateDir, Path machineId) {
-        this.file = stateDir.resolve("cluster");
+        this.file = StateEntry.CLUSTER.in(stateDir);
         this.machine = read(machineId).stream().findFirst();
         this.known = read(file);
     }

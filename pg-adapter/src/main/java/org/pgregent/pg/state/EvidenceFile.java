@@ -9,6 +9,7 @@ import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -26,7 +27,7 @@ public final class EvidenceFile implements AutoCloseable {
     private boolean failing;
 
     public EvidenceFile(Path stateDir) {
-        this.file = stateDir.resolve("evidence");
+        this.file = StateEntry.EVIDENCE.in(stateDir);
         this.writer = new ThreadPoolExecutor(
                 1,
                 1,

@@ -11,6 +11,7 @@ import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
@@ -149,7 +150,7 @@ class BadInputIT {
             harness.killAgent(node);
             // Delete the state file that records which cluster this node belongs to. The restarted agent then treats
             // the running PostgreSQL as a server that it has never managed.
-            Files.delete(node.stateDir().resolve("cluster"));
+            Files.delete(StateEntry.CLUSTER.in(node.stateDir()));
             String log = expectStartupFailure(harness, BadInputIT::wrongPassword);
             assertThat(log).contains("postgresql.authentication.superuser").doesNotContain("not this one");
             assertThat(harness.isPostgresAlive(node)).isTrue();

@@ -36,6 +36,7 @@ import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WaitTimedOut;
 import org.pgregent.host.LocalProcesses;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.AgentClient;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
@@ -671,7 +672,7 @@ public final class ClusterHarness implements AutoCloseable {
      */
     String logsOf(DemoNode node) throws IOException {
         StringBuilder text = new StringBuilder();
-        for (Path log : List.of(node.log(), node.stateDir().resolve("guard").resolve("guard.log"))) {
+        for (Path log : List.of(node.log(), StateEntry.GUARD.in(node.stateDir()).resolve("guard.log"))) {
             List<String> lines = Files.exists(log) ? Files.readAllLines(log) : List.of();
             text.append(log.getFileName()).append(":\n");
             lines.subList(Math.max(0, lines.size() - 40), lines.size())
@@ -685,8 +686,8 @@ public final class ClusterHarness implements AutoCloseable {
                 Files.createDirectories(Path.of("target", "it-logs", System.getProperty("pgregent.variant", ""), name));
         for (DemoNode node : nodes()) {
             copy(node.log(), kept.resolve(node.name() + "-agent.log"));
-            copy(node.stateDir().resolve("postmaster.log"), kept.resolve(node.name() + "-postmaster.log"));
-            copy(node.stateDir().resolve("guard").resolve("guard.log"), kept.resolve(node.name() + "-guard.log"));
+            copy(StateEntry.SERVER_LOG.in(node.stateDir()), kept.resolve(node.name() + "-postmaster.log"));
+            copy(StateEntry.GUARD.in(node.stateDir()).resolve("guard.log"), kept.resolve(node.name() + "-guard.log"));
         }
     }
 

@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
@@ -79,9 +80,7 @@ class FailedPromotionIT {
             }
             harness.killAgentAndPostgres(old);
             DemoNode hanging = awaitPromotionOn(harness, replicas);
-            harness.await(
-                    "the promotion marker file",
-                    () -> Files.exists(hanging.stateDir().resolve("promoting")));
+            harness.await("the promotion marker file", () -> Files.exists(StateEntry.PROMOTING.in(hanging.stateDir())));
             long promotingPostmaster = harness.postmasterPid(hanging).orElseThrow();
             harness.killAgent(hanging);
             harness.killGuard(hanging);

@@ -20,6 +20,7 @@ import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.dcs.testkit.WatchdogPipe;
 import org.pgregent.host.AsUser;
+import org.pgregent.host.StateEntry;
 import org.pgregent.host.Subprocess;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -154,7 +155,7 @@ class GuardBadDaysIT {
             long back = System.nanoTime();
             etcd.thaw(0);
             harness.awaitWritesOn(primary, back);
-            assertThat(Files.readString(primary.stateDir().resolve("postmaster.log")))
+            assertThat(Files.readString(StateEntry.SERVER_LOG.in(primary.stateDir())))
                     .contains("database system was shut down at")
                     .doesNotContain("was interrupted", "immediate shutdown");
             assertThat(watchdog.written()).as("the watchdog runs again").matches(".*V\\[\\d+].*1");

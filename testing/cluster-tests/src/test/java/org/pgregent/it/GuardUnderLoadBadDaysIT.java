@@ -25,6 +25,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.pgregent.core.model.SafeTimes;
 import org.pgregent.dcs.testkit.ServerProcess;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 import org.pgregent.pg.process.BootClock;
@@ -179,7 +180,7 @@ class GuardUnderLoadBadDaysIT {
      * Asks the guard process by which time (in ms of uptime) it will have killed PostgreSQL. Normally only the agent uses the guard's named pipes; the test can use them because the agent is frozen.
      */
     private static long deadlineOfTheGuard(DemoNode node) throws Exception {
-        Path guard = node.stateDir().resolve("guard");
+        Path guard = StateEntry.GUARD.in(node.stateDir());
         try (RandomAccessFile responses =
                 new RandomAccessFile(guard.resolve("answers").toFile(), "rw")) {
             Files.writeString(guard.resolve("commands"), "ping 0\n");

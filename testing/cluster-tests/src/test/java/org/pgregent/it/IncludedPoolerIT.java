@@ -22,6 +22,7 @@ import org.junit.jupiter.api.TestInstance;
 import org.junit.jupiter.api.Timeout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.LocalProcesses;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests the included poolers with the timers of {@code regent init}. It needs its own cluster, whose machines can be cut off. */
@@ -100,7 +101,7 @@ class IncludedPoolerIT {
     }
 
     private static long pgbouncer(DemoNode node) throws IOException {
-        return LocalProcesses.of(node.stateDir().resolve("pooler")).stream()
+        return LocalProcesses.of(StateEntry.POOLER.in(node.stateDir())).stream()
                 .map(ProcessHandle::pid)
                 .filter(pid -> LocalProcesses.title(pid).contains("pgbouncer.ini"))
                 .findFirst()

@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.host.LocalProcesses;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
@@ -41,7 +42,7 @@ public final class NodeSignals {
 
     /** Sends the signal to the node's guard process. */
     public static void toGuard(DemoNode node, String signal) throws IOException, InterruptedException {
-        for (ProcessHandle process : LocalProcesses.of(node.stateDir().resolve("guard"))) {
+        for (ProcessHandle process : LocalProcesses.of(StateEntry.GUARD.in(node.stateDir()))) {
             LocalProcesses.signal(signal, process.pid());
         }
     }

@@ -10,6 +10,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests that a three-node cluster recovers from operator mistakes and from a second failure during recovery. */
@@ -56,7 +57,7 @@ class OperatorBadDaysIT extends SharedCluster {
         harness.terminate(upgraded);
         pgUpgrade(upgraded);
         // The default state directory changes with data_dir, and the record of the node's membership is left behind.
-        Files.delete(upgraded.stateDir().resolve("cluster"));
+        Files.delete(StateEntry.CLUSTER.in(upgraded.stateDir()));
         delete("initialize");
         if (leaseExpires) {
             TimeUnit.NANOSECONDS.sleep(ClusterHarness.LEASE_EXPIRY_NANOS);

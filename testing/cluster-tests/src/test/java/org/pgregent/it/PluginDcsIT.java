@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Timeout;
 import org.pgregent.example.table.TableServer;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Jvm;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Runs clusters on the example DCS plug-in, which keeps its keys in a table on a separate PostgreSQL server. */
@@ -187,7 +188,7 @@ class PluginDcsIT {
             assertThat(unprivilegedCommand(jar, node)).containsSequence("--plugins", plugins.toString());
 
             Files.setPosixFilePermissions(plugins, PosixFilePermissions.fromString("rwx------"));
-            Path copies = node.stateDir().resolve("program").resolve("plugin-copies");
+            Path copies = StateEntry.PROGRAM.in(node.stateDir()).resolve("plugin-copies");
             assertThat(unprivilegedCommand(jar, node)).containsSequence("--plugins", copies.toString());
             assertThat(Files.getOwner(copies).getName()).isEqualTo("postgres");
             assertThat(copies.resolve("postgres-table")).isDirectoryContaining("glob:**.jar");

@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests the drain with real PgBouncers and pgbench. */
@@ -315,7 +316,7 @@ public class PoolerIT {
             assertThat(harness.terminate(leader)).isZero();
 
             // Without an earlier checkpoint, the table leaves hundreds of dirty buffers.
-            assertThat(leader.stateDir().resolve("postmaster.log"))
+            assertThat(StateEntry.SERVER_LOG.in(leader.stateDir()))
                     .content()
                     .containsPattern("(?s)checkpoint starting: shutdown.*checkpoint complete: wrote \\d{1,2} buffers");
             pooler.awaitLeadsTo(harness.awaitLeaderOtherThan(leader));

@@ -13,6 +13,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.parallel.Execution;
 import org.junit.jupiter.api.parallel.ExecutionMode;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
@@ -94,7 +95,7 @@ class PrimaryFaultsIT {
 
     private static void aKilledGuardIsReplacedAndNothingElseHappens(ClusterHarness harness, DemoNode leader)
             throws Exception {
-        Path pid = leader.stateDir().resolve("guard").resolve("pid");
+        Path pid = StateEntry.GUARD.in(leader.stateDir()).resolve("pid");
         String before = Files.readString(pid);
 
         long killed = System.nanoTime();

@@ -9,6 +9,7 @@ import java.sql.Connection;
 import java.sql.Statement;
 import java.util.regex.Pattern;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Steps of the tests in which a disk or the DCS returns to an earlier state. */
@@ -51,7 +52,7 @@ final class Restores {
     /** Waits until the primary has published its present position, and the node has saved that. */
     static void awaitFloor(ClusterHarness harness, DemoNode primary, DemoNode node) throws Exception {
         Lsn end = Lsn.parse(harness.awaitValue(primary, "SELECT pg_current_wal_flush_lsn()"));
-        Path evidence = node.stateDir().resolve("evidence");
+        Path evidence = StateEntry.EVIDENCE.in(node.stateDir());
         harness.await(
                 "a floor at " + end,
                 () -> Files.exists(evidence)

@@ -11,6 +11,7 @@ import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
 /** Tests invalid or unusual settings. The cluster is in synchronous mode, and its agents run in a German locale. */
@@ -117,7 +118,7 @@ class SettingsBadDaysIT extends SharedCluster {
     void aPreloadedLibraryIsMissingAndTheServerLogsHaveMillionsOfLines() throws Exception {
         for (DemoNode node : harness.nodes()) {
             Files.writeString(
-                    node.stateDir().resolve("postmaster.log"),
+                    StateEntry.SERVER_LOG.in(node.stateDir()),
                     "\t(1,2),\n".repeat(2_000_000),
                     StandardOpenOption.APPEND);
         }

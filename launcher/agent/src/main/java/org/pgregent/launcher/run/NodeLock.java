@@ -12,6 +12,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import org.pgregent.config.StateDirectory;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.host.StateEntry;
 
 /**
  * A file lock that allows only one agent per state directory. Two agents would share a DCS session and consume each
@@ -47,7 +48,7 @@ final class NodeLock implements AutoCloseable {
                 Files.createDirectories(
                         stateDir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
             }
-            Path file = stateDir.toRealPath().resolve("agent.lock");
+            Path file = StateEntry.LOCK.in(stateDir.toRealPath());
             do {
                 Optional<NodeLock> lock = tryAcquire(file);
                 if (lock.isPresent()) {

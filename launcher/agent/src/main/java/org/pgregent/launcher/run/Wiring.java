@@ -28,6 +28,7 @@ import org.pgregent.core.port.Tasks;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupClone;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.generation.PgGenerations;
@@ -168,7 +169,7 @@ final class Wiring extends AbstractModule {
                 peers,
                 local.scope(),
                 config.rest().outgoingCredentials(),
-                config.regent().privateDirectory("launcher").resolve("failsafe"));
+                config.regent().privateDirectory(StateEntry.LAUNCHER).resolve("failsafe"));
     }
 
     @Provides
@@ -180,7 +181,7 @@ final class Wiring extends AbstractModule {
                         section.section(),
                         section.settings(),
                         config.name().value(),
-                        config.regent().privateDirectory("store"),
+                        config.regent().privateDirectory(StateEntry.DCS),
                         lastKnown(local).ttl()));
         return new MeasuredDcs(dcs, meters);
     }
@@ -204,14 +205,15 @@ final class Wiring extends AbstractModule {
     @Provides
     @Singleton
     SavedFailsafeKey savedFailsafeKey() throws IOException {
-        return new SavedFailsafeKey(config.regent().privateDirectory("launcher").resolve("failsafe-key"));
+        return new SavedFailsafeKey(
+                config.regent().privateDirectory(StateEntry.LAUNCHER).resolve("failsafe-key"));
     }
 
     @Provides
     @Singleton
     ManagedPostmaster managedPostmaster() throws IOException {
         return new ManagedPostmaster(
-                config.regent().privateDirectory("launcher").resolve("server"));
+                config.regent().privateDirectory(StateEntry.LAUNCHER).resolve("server"));
     }
 
     @Provides
@@ -342,8 +344,8 @@ final class Wiring extends AbstractModule {
                 dcs,
                 agent.recoveries()::view,
                 peers::get);
-        LeaderChangeCauses causes =
-                new LeaderChangeCauses(config.regent().stateDir().resolve("leader-changes.json"), local.name());
+        LeaderChangeCauses causes = new LeaderChangeCauses(
+                StateEntry.LEADER_CHANGES.in(config.regent().stateDir()), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
         GenerationApi changes = new GenerationApi(local.name(), dcs, layout, agent.statusBoard(), clock, generations);
         return new RestApi(

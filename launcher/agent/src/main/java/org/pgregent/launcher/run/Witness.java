@@ -10,6 +10,7 @@ import org.pgregent.core.agent.Agent;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.host.StateEntry;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -58,7 +59,7 @@ public final class Witness implements NodeLifecycle {
                         section.section(),
                         section.settings(),
                         config.name().value(),
-                        config.own().privateDirectory("store"),
+                        config.own().privateDirectory(StateEntry.DCS),
                         TTL));
     }
 

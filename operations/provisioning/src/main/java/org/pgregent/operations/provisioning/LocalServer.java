@@ -12,10 +12,10 @@ import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.host.StateEntry;
 import org.pgregent.host.Subprocess;
 import org.pgregent.operations.backup.LocalWal;
 import org.pgregent.pg.process.Programs;
-import org.pgregent.pg.process.ServerLog;
 import org.pgregent.pg.process.VersionedBinDir;
 
 /** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
@@ -107,7 +107,7 @@ public final class LocalServer {
     /** Returns the command that starts the server in the role that it had, and with the log that the agent uses. */
     String startCommand(Path stateDir) {
         return "sudo -u postgres %s start -D %s -l %s"
-                .formatted(Path.of(binDir, "pg_ctl"), dataDir, stateDir.resolve(ServerLog.NAME));
+                .formatted(Path.of(binDir, "pg_ctl"), dataDir, StateEntry.SERVER_LOG.in(stateDir));
     }
 
     public String sql(String statements) throws IOException, InterruptedException {

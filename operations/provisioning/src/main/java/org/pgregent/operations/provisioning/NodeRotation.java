@@ -28,9 +28,9 @@ import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.ServerState.Kind;
-import org.pgregent.pg.process.GenerationFile;
 
 /**
  * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
@@ -90,8 +90,8 @@ public final class NodeRotation {
     /** A power failure must not bring back the former quorum after the new secret was written. */
     private static final String ERASE_QUORUM = """
             set -e
-            rm -rf -- "$1"/version-2 "$1"/quorum.properties* "$1"/myid "$2"/version-2 ${3:+"$3"/evidence}
-            for directory in "$@"; do [ ! -d "$directory" ] || sync -- "$directory"; done
+            rm -rf -- "$1"/version-2 "$1"/quorum.properties* "$1"/myid "$2"/version-2 ${3:+"$3"}
+            for directory in "$1" "$2" "${3%/*}"; do [ ! -d "$directory" ] || sync -- "$directory"; done
             """;
 
     private static final Duration WAIT_MAX = Duration.ofSeconds(60);
@@ -260,7 +260,7 @@ public final class NodeRotation {
         if (local.isRunning()) {
             return ServerState.parse(local.sql(STATE));
         }
-        if (Files.exists(config.stateDir().orElseThrow().resolve(GenerationFile.WORK))) {
+        if (Files.exists(StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow()))) {
             return new ServerState(Kind.BETWEEN_GENERATIONS, "");
         }
         return new ServerState(
@@ -331,7 +331,9 @@ public final class NodeRotation {
                         new byte[0],
                         dataDir,
                         config.text("zookeeper.embedded.log_dir").orElse(dataDir),
-                        stateDir.map(Path::toString).orElse(""));
+                        stateDir.map(StateEntry.EVIDENCE::in)
+                                .map(Path::toString)
+                                .orElse(""));
         if (result.code() != 0) {
             throw new SetupException(result.output().strip());
         }

@@ -26,9 +26,6 @@ public final class BackupRecords {
 
     private static final Logger LOG = LoggerFactory.getLogger(BackupRecords.class);
 
-    /** The name of the file in the state directory. */
-    public static final String FILE = "backup-records";
-
     public static final String FIELD = "regent_backup";
 
     /** The LSN below which the leader has archived all WAL, or has given up on it. */
@@ -71,7 +68,7 @@ public final class BackupRecords {
         return parsed;
     }
 
-    /** Returns the time of the gap in this content of {@link #FILE}, unless a backup has followed it. */
+    /** Returns the time of the gap in this content of the file, unless a backup has followed it. */
     public static Optional<Instant> gapIn(String text) {
         return openGap(parse(text));
     }

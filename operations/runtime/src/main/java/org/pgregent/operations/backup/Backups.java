@@ -18,6 +18,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.BackupSettings;
@@ -75,7 +76,8 @@ public final class Backups implements AutoCloseable {
         this.sql = server.sql();
         this.connections = server.connections();
         this.members = members;
-        this.records = new BackupRecords(files.config().directories().stateDir().resolve(BackupRecords.FILE));
+        this.records = new BackupRecords(
+                StateEntry.BACKUP_RECORDS.in(files.config().directories().stateDir()));
         this.archive = new ArchiveKeeper(files::config, sql, connections, records);
         this.restores = new RestoreJobs(
                 files, server.programs(), records, members, this::cluster, () -> seen.flatMap(Observation::backup));

@@ -18,10 +18,10 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
-import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -233,7 +233,8 @@ public final class RestoreJobs {
     /** The files of a new generation are hard links to those of the copy, so it must not run meanwhile. */
     private void requireUnusedCopy() throws PostgresException {
         GenerationKey change = cluster.get().change();
-        boolean linked = Files.exists(files.config().directories().stateDir().resolve(GenerationFile.WORK));
+        boolean linked = Files.exists(
+                StateEntry.GENERATION_WORK.in(files.config().directories().stateDir()));
         if (change.kind() == GenerationKey.Kind.RESTORE && (change.isUnderWay() || linked)) {
             throw new PostgresException(
                     "the cluster is being replaced: follow that with 'regentctl restore --replace-cluster', or add --cancel");

@@ -18,6 +18,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.RestoreJobs;
 import org.pgregent.pg.ReplacedServer;
@@ -54,7 +55,8 @@ public final class GenerationSteps {
     }
 
     Installation installation() throws IOException {
-        return new Installation(data(), files.config().directories().stateDir().resolve("installations"));
+        return new Installation(
+                data(), StateEntry.INSTALLATIONS.in(files.config().directories().stateDir()));
     }
 
     /** Returns the files that the other members fetch from this one. Thread-safe. */

@@ -27,6 +27,7 @@ import org.pgregent.core.port.Generations;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Job;
 import org.pgregent.operations.backup.Observation;
@@ -74,7 +75,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     public PgGenerations(ServerParts server, Backups backups, Backups.Members members, Runnable waker)
             throws IOException {
         this.config = server.files().config();
-        this.file = config.directories().stateDir().resolve(GenerationFile.WORK);
+        this.file = StateEntry.GENERATION_WORK.in(config.directories().stateDir());
         this.steps = new GenerationSteps(new Upgrade(server), server.replaced(), backups.restores(), members);
         this.beforeClone = server.cloned()::set;
         this.waker = waker;

@@ -16,6 +16,7 @@ import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.RecoveryServer;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -80,7 +81,7 @@ public final class Upgrade {
     }
 
     /** Reads what the new data must have in common with the running server. pg_upgrade itself carries the locale over. */
-    PgUpgrade tool(int version, String directory) throws PostgresException, InterruptedException {
+    PgUpgrade tool(int version, StateEntry directory) throws PostgresException, InterruptedException {
         Map<String, String> carried = new TreeMap<>();
         query(CARRIED).stream().map(line -> line.split("=", 2)).forEach(pair -> carried.put(pair[0], pair[1]));
         List<String> initdb = query("""
@@ -91,7 +92,7 @@ public final class Upgrade {
         return new PgUpgrade(
                 programs,
                 programsOf(version),
-                files.config().directories().stateDir().resolve(directory),
+                directory.in(files.config().directories().stateDir()),
                 query("SELECT rolname FROM pg_roles WHERE oid = 10").get(0),
                 initdb,
                 carried,
@@ -106,7 +107,7 @@ public final class Upgrade {
 
     void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        prepared = Optional.of(tool((int) key.number(Field.VERSION), "upgrade"));
+        prepared = Optional.of(tool((int) key.number(Field.VERSION), StateEntry.UPGRADE));
         data.create();
         if (isSource) {
             List<String> slots = lostSlots().stream()
@@ -232,7 +233,7 @@ public final class Upgrade {
         }
         Files.deleteIfExists(data.live().resolve(HIDDEN_SLOTS));
         // It has a script that deletes the data directory, which will then have the new data.
-        NewData.delete(files.config().directories().stateDir().resolve("upgrade"));
+        NewData.delete(StateEntry.UPGRADE.in(files.config().directories().stateDir()));
     }
 
     /** Runs a client program against this node's server. Thread-safe. */

@@ -16,6 +16,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.Observation;
 import org.pgregent.operations.backup.RecoveryServer;
 import org.pgregent.pg.config.BackupSettings;
@@ -28,7 +29,6 @@ import org.pgregent.pg.process.ServerLog;
 
 /** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
 final class UpgradeCheck {
-    private static final String DIRECTORY = "rehearsal";
 
     /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
     private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
@@ -90,7 +90,7 @@ final class UpgradeCheck {
             }
             obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
             checkServer();
-            PgUpgrade tool = upgrade.tool(version, DIRECTORY);
+            PgUpgrade tool = upgrade.tool(version, StateEntry.REHEARSAL);
             if (tool.work().resolve(".s.PGSQL.50432").toString().length() > 107) {
                 throw new PostgresException(
                         tool.work() + " is too long a path for a socket: use a shorter regent.state_dir");
@@ -364,7 +364,7 @@ final class UpgradeCheck {
     }
 
     static Path work(Upgrade upgrade) {
-        return upgrade.files.config().directories().stateDir().resolve(DIRECTORY);
+        return StateEntry.REHEARSAL.in(upgrade.files.config().directories().stateDir());
     }
 
     /** Stops the servers of a rehearsal, and deletes its files. */

@@ -17,6 +17,7 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
@@ -196,7 +197,7 @@ record WayBack(Upgrade upgrade) {
     }
 
     Path work() {
-        return upgrade.files.config().directories().stateDir().resolve("way-back");
+        return StateEntry.WAY_BACK.in(upgrade.files.config().directories().stateDir());
     }
 
     private Path libraries() {

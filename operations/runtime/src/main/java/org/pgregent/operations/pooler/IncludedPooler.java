@@ -24,6 +24,7 @@ import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PoolerConfig;
@@ -105,7 +106,8 @@ public final class IncludedPooler implements AutoCloseable {
         this.connections = connections;
         this.clients = clients;
         this.account = new PoolerAccount(sql, connections);
-        this.files = new PoolerFiles(config.get().directories().stateDir().resolve("pooler"));
+        this.files =
+                new PoolerFiles(StateEntry.POOLER.in(config.get().directories().stateDir()));
         this.process = new PoolerProcess(files.directory());
         process.adopt();
     }

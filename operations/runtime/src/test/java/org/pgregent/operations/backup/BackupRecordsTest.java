@@ -8,12 +8,13 @@ import java.nio.file.Path;
 import java.time.Instant;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.host.StateEntry;
 
 class BackupRecordsTest {
 
     @Test
     void theSavedFileShowsAGapUntilABackupFollowsIt(@TempDir Path directory) throws IOException {
-        Path file = directory.resolve(BackupRecords.FILE);
+        Path file = StateEntry.BACKUP_RECORDS.in(directory);
         BackupRecords records = new BackupRecords(file);
         Instant gap = Instant.ofEpochSecond(1000);
         records.raise(BackupRecords.GAP, gap);

@@ -13,6 +13,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgPass;
@@ -109,7 +110,7 @@ class RestoreIT {
 
     @Test
     void aBackupThatIsNotInTheRepositoryClosesNoGap(@TempDir Path directory) throws Exception {
-        BackupRecords records = new BackupRecords(directory.resolve(BackupRecords.FILE));
+        BackupRecords records = new BackupRecords(StateEntry.BACKUP_RECORDS.in(directory));
         records.raise(BackupRecords.GAP, Instant.now());
         BackedUpServer.awaitNextSecond();
         // This leaves a backup history file, as a backup does that fails afterwards.

@@ -28,6 +28,7 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.host.StateEntry;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgBouncerVersion;
 import org.pgregent.pg.config.PgConfig;
@@ -60,7 +61,7 @@ class PoolerLoginsIT {
                 PgFixture.USERS.rewind());
         server = new PgFixture(PgFixture.withRules(PgFixture.config(directory, "n1", FreePorts.take(), users), RULES));
         server.primary().sql("CREATE USER app PASSWORD 'secret'");
-        files = server.config.directories().stateDir().resolve("pooler");
+        files = StateEntry.POOLER.in(server.config.directories().stateDir());
         port = FreePorts.take();
     }
 

@@ -26,6 +26,7 @@ import java.util.stream.Stream;
 import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.host.LocalProcesses;
+import org.pgregent.host.StateEntry;
 import org.pgregent.it.ClusterHarness;
 import org.pgregent.it.DirectWriter;
 import org.pgregent.it.PatroniAgent;
@@ -350,8 +351,7 @@ final class ComparisonBenchmark implements Callable<Integer> {
 
         private Duration cpuTime(DemoNode node) throws IOException {
             return Stream.concat(
-                            Stream.of(process(node)),
-                            LocalProcesses.of(node.stateDir().resolve("guard")).stream())
+                            Stream.of(process(node)), LocalProcesses.of(StateEntry.GUARD.in(node.stateDir())).stream())
                     .flatMap(process -> process.info().totalCpuDuration().stream())
                     .reduce(Duration.ZERO, Duration::plus);
         }

@@ -1,0 +1,81 @@
+package org.pgregent.host;
+
+import java.nio.file.Path;
+
+/** All files and directories in an agent's state directory. A later agent must find them, so no name may change. */
+public enum StateEntry {
+    /** Only the agent that has locked this file uses the directory. */
+    LOCK("agent.lock"),
+    /** The cluster to which the data directory belongs, and the machine that recorded that. */
+    CLUSTER("cluster"),
+    /** What this node has last heard of the cluster, by which it recognizes an outdated DCS. */
+    EVIDENCE("evidence"),
+    /** The private directory of the DCS plug-in. */
+    DCS("store"),
+    /** The guard's script, pipes and deadline. */
+    GUARD("guard"),
+    /** What a restarted agent must know before it reaches the DCS. */
+    LAUNCHER("launcher"),
+    /** The copies of the configuration and the jar, if root has started the agent. */
+    PROGRAM("program"),
+    /** The socket from which {@code regentctl list} reads the members. */
+    MEMBERS_SOCKET("members.socket"),
+    /** The causes of the past leader changes. */
+    LEADER_CHANGES("leader-changes.json"),
+    /** The standard output of PostgreSQL. */
+    SERVER_LOG("postmaster.log"),
+    /** The password file, if the user's home directory is not writable. */
+    PASSWORDS("pgpass"),
+    /** The connection settings for PostgreSQL's client programs. */
+    SERVICES("pg_service.conf"),
+    /** The superuser's password, while initdb runs. */
+    INITDB_PASSWORD("initdb.pw"),
+    /** The pg_hba.conf of the first start after a custom bootstrap. */
+    BOOTSTRAP_RULES("bootstrap_hba.conf"),
+    /** It exists from the request for a promotion until the promotion has ended. */
+    PROMOTING("promoting"),
+    /** It exists until a cloned standby has caught up. */
+    FRESH_COPY("fresh-copy"),
+    /** It exists while strict mode keeps the clients out. */
+    CLIENTS_HELD("clients-held"),
+    /** The checkpoint that the agent's crash recovery has written. */
+    OWN_CHECKPOINT("own-checkpoint"),
+    /** The timeline on which this node was last the primary. */
+    PRIMARY_TIMELINE("primary-timeline"),
+    /** It exists while the data directory is incomplete. */
+    UNFINISHED("unfinished"),
+    /** The tablespaces of that incomplete data directory. */
+    UNFINISHED_TABLESPACES("unfinished.tablespaces"),
+    /** It exists until pg_rewind has succeeded. */
+    REWINDING("rewinding"),
+    /** What earlier versions wrote in place of {@link #UNFINISHED}. */
+    FILLING("filling"),
+    /** The WAL files that this node could not archive as the primary. */
+    UNARCHIVED_WAL("unarchived-wal"),
+    /** The repository's keys, and the restored copies. */
+    BACKUP("backup"),
+    /** The times of the last backup, drill and gap in the archive. */
+    BACKUP_RECORDS("backup-records"),
+    /** The configuration and the log of the included PgBouncer. */
+    POOLER("pooler"),
+    /** It exists while this node takes part in a restore or an upgrade of the cluster. */
+    GENERATION_WORK("generation-work.json"),
+    /** The journals of the renames that have replaced the data directory. */
+    INSTALLATIONS("installations"),
+    /** The working directory of pg_upgrade. */
+    UPGRADE("upgrade"),
+    /** The servers on which an upgrade is rehearsed. */
+    REHEARSAL("rehearsal"),
+    /** The server on which a return to the old version is tried. */
+    WAY_BACK("way-back");
+
+    private final String fileName;
+
+    StateEntry(String fileName) {
+        this.fileName = fileName;
+    }
+
+    public Path in(Path stateDir) {
+        return stateDir.resolve(fileName);
+    }
+}
