@@ -27,6 +27,7 @@
     <module>dcs-consul</module>
     <module>dcs-kubernetes</module>
     <module>dcs-zookeeper</module>
+    <module>client/admin</module>
     <module>client/jdbc</module>
     <module>client/spring-boot-starter</module>
     <module>config</module>

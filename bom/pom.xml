@@ -77,6 +77,11 @@
       </dependency>
       <dependency>
         <groupId>org.pgregent</groupId>
+        <artifactId>pgregent-admin</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.pgregent</groupId>
         <artifactId>pgregent-agent</artifactId>
         <version>${project.version}</version>
       </dependency>

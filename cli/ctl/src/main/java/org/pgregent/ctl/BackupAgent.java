@@ -5,14 +5,14 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
-import org.pgregent.operations.backup.BackupJson;
+import org.pgregent.host.net.FailureMessages;
 
 /** Sends the requests of {@code backup}, {@code restore} and {@code upgrade} to one member. */
 record BackupAgent(CtlCommand command, Member member) {
@@ -71,7 +71,7 @@ record BackupAgent(CtlCommand command, Member member) {
 
     <T extends Record> T ask(String action, Class<T> answer) throws CtlException {
         try {
-            return BackupJson.read(ask(action, Map.of()), answer);
+            return ApiJson.parse(ApiJson.text(ask(action, Map.of())), answer);
         } catch (IOException e) {
             throw new CtlException(
                     member.name() + " answers in an unknown format: install the same version of pgregent everywhere");

@@ -3,10 +3,10 @@ package org.pgregent.ctl;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.BackupList.Ending;
+import org.pgregent.admin.model.BackupList.Range;
 import org.pgregent.core.model.WalEnd;
-import org.pgregent.operations.backup.BackupList;
-import org.pgregent.operations.backup.BackupList.Ending;
-import org.pgregent.operations.backup.BackupList.Range;
 
 /** Puts the content of a repository into words. */
 final class BackupListing {
@@ -24,7 +24,10 @@ final class BackupListing {
             lines.add("The latest commits cannot be restored. Run 'regentctl backup now'.");
         }
         list.ranges().forEach(range -> lines.add("Restorable " + range.describe() + remark(range) + "."));
-        lines.add("Last successful drill: " + list.drill() + ".");
+        lines.add("Last successful drill: "
+                + list.drill()
+                        .map(drill -> drill.time() + ", in " + drill.seconds() + " s")
+                        .orElse("none") + ".");
         for (BackupList.Entry backup : list.backups()) {
             lines.add("  %s  %-12s %8s MB  timeline %-3s %s%s%s"
                     .formatted(

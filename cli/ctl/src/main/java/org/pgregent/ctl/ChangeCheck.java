@@ -13,9 +13,9 @@ import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
+import org.pgregent.host.net.FailureMessages;
 import org.pgregent.pg.config.PgBouncerVersion;
 import org.pgregent.pg.config.PoolerSettings;
 

@@ -15,7 +15,7 @@ import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.HttpMemberApi;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.rest.client.RestRequests;
+import org.pgregent.host.net.RestRequests;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Help.Ansi;

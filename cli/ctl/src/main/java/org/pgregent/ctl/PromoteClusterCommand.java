@@ -9,9 +9,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.host.net.FailureMessages;
 import picocli.CommandLine.Command;
 
 @Command(

@@ -5,11 +5,11 @@ import java.util.List;
 import java.util.Optional;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.LoopWait;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.host.net.FailureMessages;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 

@@ -5,13 +5,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.RestoredContent;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RestoreOptions;
-import org.pgregent.operations.backup.BackupList;
-import org.pgregent.operations.backup.RestoredContent;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -106,16 +107,14 @@ final class RestoreCommand extends CtlCommand {
     }
 
     private void restore(BackupAgent agent) throws CtlException {
-        Map<String, Object> request = new HashMap<>(target.request(terminal()).fields());
+        Map<String, Object> request = new HashMap<>(Map.of("target", ApiJson.fields(target.request(terminal()))));
         request.putAll(BackupTrust.of(agent).confirmRestore(from));
         agent.run("restore", request);
     }
 
     /** An operator who has interrupted the command to correct the time must not get the first one. */
     private void requireSameTime(BackupAgent agent) throws CtlException {
-        if (!agent.ask("copy", RestoredContent.class)
-                .options()
-                .equals(target.request(terminal()).options())) {
+        if (!agent.ask("copy", RestoredContent.class).target().equals(target.request(terminal()))) {
             throw new CtlException(
                     "the cluster is already being replaced with another copy: abort that with --cancel, or follow it without --to");
         }

@@ -11,12 +11,12 @@ import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
 import org.pgregent.ctl.console.Format;
 import org.pgregent.ctl.console.MemberTable;
+import org.pgregent.host.net.FailureMessages;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 

@@ -8,11 +8,11 @@ import java.util.Optional;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
 import org.pgregent.ctl.console.Terminal;
+import org.pgregent.host.net.FailureMessages;
 
 /** Implements {@code switchover --check}: asks the leader about the candidates, and every member about the drain. */
 final class SwitchoverCheck {

@@ -13,6 +13,8 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.model.RestoredContent;
 import org.pgregent.config.schema.Secrets;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.DynamicConfig;
@@ -24,8 +26,6 @@ import org.pgregent.ctl.console.RestoreOptions;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.operations.backup.BackupCatalog;
 import org.pgregent.operations.backup.RebuiltDatabase;
-import org.pgregent.operations.backup.RestoreRequest;
-import org.pgregent.operations.backup.RestoredContent;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.InheritedSettings;
 import org.pgregent.operations.provisioning.LocalMachine;
@@ -82,7 +82,7 @@ final class FromBackup {
             throws IOException, CtlException, PostgresException, InterruptedException {
         Terminal terminal = Terminal.ofProcess();
         this.options = options;
-        RestoreRequest request = options.target.request(terminal);
+        RestoreTarget request = options.target.request(terminal);
         this.database = new RebuiltDatabase(
                 Stream.concat(Stream.of("env", "-C", "/"), LocalMachine.postgres().prefix(List.of()).stream())
                         .toList(),

@@ -4,7 +4,12 @@ import java.io.IOException;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.net.http.HttpTimeoutException;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 
 /** The common settings of the JDK's HTTP client. */
 public final class HttpClients {
@@ -46,5 +51,23 @@ public final class HttpClients {
             }
         });
         return response;
+    }
+
+    /** Sends a request, and limits the size of the response and the time that its body may take. */
+    public static HttpResponse<String> send(
+            HttpClient client, HttpRequest.Builder request, int maxBytes, Duration timeout)
+            throws IOException, InterruptedException {
+        CompletableFuture<HttpResponse<String>> sent =
+                sendAsync(client, request.timeout(timeout).build(), head -> new BoundedBodySubscriber(maxBytes));
+        try {
+            // The request's own timeout must expire first, because it says whether a connection was made.
+            return sent.get(timeout.plusSeconds(3).toMillis(), TimeUnit.MILLISECONDS);
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());
+        } catch (TimeoutException e) {
+            throw new HttpTimeoutException("the response is not complete after " + timeout.toSeconds() + " s");
+        } finally {
+            sent.cancel(true);
+        }
     }
 }

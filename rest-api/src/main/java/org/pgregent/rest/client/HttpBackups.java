@@ -12,6 +12,7 @@ import java.util.function.Supplier;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.LoggerFactory;

@@ -20,6 +20,7 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
 import org.pgregent.core.port.Failsafe;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.rest.FailsafeApi;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;

@@ -30,6 +30,7 @@ import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.Peers;
 import org.pgregent.host.net.BoundedBodySubscriber;
 import org.pgregent.host.net.HttpClients;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.host.tls.ReloadingTls;
 import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.GenerationApi;

@@ -21,6 +21,7 @@ import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.core.port.Recoveries;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.rest.Route;

@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.host.net.FailureMessages;
 
 /** A cluster that is accessed through the REST API of one member, without a connection to the DCS. */
 final class ApiCluster implements Cluster {

@@ -8,30 +8,21 @@ import java.net.Proxy;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
-import java.net.http.HttpRequest.BodyPublisher;
-import java.net.http.HttpRequest.BodyPublishers;
 import java.net.http.HttpResponse;
-import java.net.http.HttpTimeoutException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Base64;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import javax.net.ssl.HttpsURLConnection;
 import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
-import org.pgregent.host.net.BoundedBodySubscriber;
 import org.pgregent.host.net.HttpClients;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.host.tls.CertificateDates;
 import org.pgregent.host.tls.ReloadingTls;
 import org.pgregent.host.tls.TlsFiles;
-import org.pgregent.rest.client.RestRequests;
 
 /** Calls the members over HTTP, with the credentials and the certificate from the {@code ctl} configuration section. */
 public final class HttpMemberApi implements MemberApi {
@@ -63,34 +54,17 @@ public final class HttpMemberApi implements MemberApi {
             if (method.equals("GET") && url.matches("(?s)https?:.*") && address.getHost() != null) {
                 return get(address, timeout);
             }
-            request = RestRequests.to(address);
+            request = RestRequests.withJson(method, address, body.map(Json::spaced), credentials(method, url));
         } catch (IllegalArgumentException e) {
             throw new CtlException("'" + url + "' is not a valid REST API URL: use a URL such as http://10.0.0.1:8008");
         }
-        BodyPublisher content = body.map(Json::spaced)
-                .map(json -> BodyPublishers.ofString(json, StandardCharsets.UTF_8))
-                .orElse(BodyPublishers.noBody());
-        request.timeout(timeout).method(method, content);
-        if (body.isPresent()) {
-            request.header("Content-Type", "application/json");
-        }
-        authorization(method, url).ifPresent(credentials -> request.header("Authorization", credentials));
-        CompletableFuture<HttpResponse<String>> sent = HttpClients.sendAsync(
-                client(url.startsWith("https:")), request.build(), head -> new BoundedBodySubscriber(BODY_MAX));
         try {
-            // The request's own timeout does not cover the body.
             HttpResponse<String> response =
-                    sent.get(timeout.plus(CONNECT_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS);
+                    HttpClients.send(client(url.startsWith("https:")), request, BODY_MAX, timeout);
             return new Answer(response.statusCode(), response.body());
-        } catch (ExecutionException e) {
-            throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());
-        } catch (TimeoutException e) {
-            throw new HttpTimeoutException("the response is not complete after " + timeout.toSeconds() + " s");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new CtlException.Aborted();
-        } finally {
-            sent.cancel(true);
         }
     }
 
@@ -104,7 +78,8 @@ public final class HttpMemberApi implements MemberApi {
         connection.setConnectTimeout((int) CONNECT_TIMEOUT.toMillis());
         connection.setReadTimeout((int) timeout.toMillis());
         connection.setRequestProperty("Connection", "close");
-        authorization("GET", address.toString())
+        credentials("GET", address.toString())
+                .map(RestRequests::basic)
                 .ifPresent(credentials -> connection.setRequestProperty("Authorization", credentials));
         int status = connection.getResponseCode();
         try (InputStream body = status < 400 ? connection.getInputStream() : connection.getErrorStream()) {
@@ -126,13 +101,10 @@ public final class HttpMemberApi implements MemberApi {
     }
 
     /**
-     * Returns the Authorization header, or empty for GET requests outside /regent/, which need no credentials. A member's address in the DCS may be stale, so sending the password could reveal it to another machine.
+     * Returns "user:password", or empty for GET requests outside /regent/, which need no credentials. A member's address in the DCS may be stale, so sending the password could reveal it to another machine.
      */
-    private Optional<String> authorization(String method, String url) {
-        return config.credentials()
-                .filter(credentials -> !method.equals("GET") || url.contains("/regent/"))
-                .map(credentials ->
-                        "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8)));
+    private Optional<String> credentials(String method, String url) {
+        return config.credentials().filter(credentials -> !method.equals("GET") || url.contains("/regent/"));
     }
 
     private synchronized SSLContext tls() throws IOException {

@@ -4,7 +4,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.HostAndPort;
-import org.pgregent.rest.client.RestRequests;
+import org.pgregent.host.net.RestRequests;
 
 /** A cluster member, with its fields from the REST endpoint {@code /cluster}. */
 public record Member(Map<String, Object> fields) {

@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.host.net.FailureMessages;
 
 public interface MemberApi {
 

@@ -9,7 +9,7 @@ import java.util.Optional;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlDocument;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
+import org.pgregent.host.net.FailureMessages;
 
 /** Reads YAML that the user supplies in an editor, in a file, or as an option value. */
 public final class Editor {

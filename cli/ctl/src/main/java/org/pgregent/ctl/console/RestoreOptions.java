@@ -2,9 +2,9 @@ package org.pgregent.ctl.console;
 
 import java.time.Instant;
 import java.util.Optional;
+import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.operations.backup.RestoreRequest;
 import picocli.CommandLine.Option;
 
 /** The options that say what is restored from a repository. */
@@ -39,17 +39,17 @@ public final class RestoreOptions {
         return to.isPresent() || set.isPresent() || timeline.isPresent() || acceptGap;
     }
 
-    public RestoreRequest request(Terminal terminal) throws CtlException {
+    public RestoreTarget request(Terminal terminal) throws CtlException {
         Optional<Timeline> chosen = timeline.flatMap(Timeline::of);
         if (timeline.isPresent() && chosen.isEmpty()) {
             throw new CtlException(
                     "--timeline " + timeline.get() + " is invalid: use a number from 'regentctl backup list'");
         }
-        return new RestoreRequest(time(terminal), set, chosen, acceptGap);
+        return new RestoreTarget(time(terminal), set, timeline, acceptGap);
     }
 
     private Optional<Instant> time(Terminal terminal) throws CtlException {
-        if (to.isEmpty() || to.get().equals(RestoreRequest.END_OF_ARCHIVE)) {
+        if (to.isEmpty() || to.get().equals("latest")) {
             return Optional.empty();
         } else if (to.get().isBlank()) {
             throw new CtlException("--to is empty: give a time, or 'latest'");

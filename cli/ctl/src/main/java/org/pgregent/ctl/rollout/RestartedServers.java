@@ -14,10 +14,10 @@ import org.pgregent.core.model.Tags;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.FailureMessages;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.host.net.FailureMessages;
 
 /** The PostgreSQL servers of a rolling restart. The members are asked directly, because their keys in the DCS lag. */
 public final class RestartedServers implements Nodes {

@@ -12,6 +12,7 @@ import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
@@ -61,6 +62,11 @@ public record BackupCatalog(
         /** The repository has the times in whole seconds. */
         Instant restorableFrom() {
             return stop.plusSeconds(1);
+        }
+
+        boolean suits(RestoreTarget target) {
+            return target.backup().map(label::equals).orElse(true)
+                    && target.time().map(this::reaches).orElse(true);
         }
 
         public boolean reaches(Instant time) {
@@ -184,11 +190,11 @@ public record BackupCatalog(
     }
 
     /** Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the latest. */
-    BackupCatalog databaseFor(RestoreRequest request) throws PostgresException {
-        boolean namesBackup = request.time().isPresent() || request.set().isPresent();
+    BackupCatalog databaseFor(RestoreTarget request) throws PostgresException {
+        boolean namesBackup = request.time().isPresent() || request.backup().isPresent();
         BackupCatalog found = namesBackup
                 ? databases()
-                        .filter(each -> each.backups.stream().anyMatch(request::admits))
+                        .filter(each -> each.backups.stream().anyMatch(backup -> backup.suits(request)))
                         .findFirst()
                         .orElse(this)
                 : lastWithBackups();
@@ -199,7 +205,7 @@ public record BackupCatalog(
                             .formatted(found.version, RestorePlan.ACCEPT_GAP));
         }
         // Without --accept-gap, only a time from before the return can be reached.
-        if (hasDiscarded(found) && request.acceptGap() && request.set().isEmpty()) {
+        if (hasDiscarded(found) && request.acceptGap() && request.backup().isEmpty()) {
             throw new PostgresException("the last backup before that time is of version " + found.version
                     + ", which 'regentctl upgrade --back' has discarded: name a backup with --set, or use --to latest");
         }

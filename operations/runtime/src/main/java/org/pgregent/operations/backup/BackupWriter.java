@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
@@ -46,7 +47,7 @@ final class BackupWriter {
             return;
         }
         Backup latest = current.latest().get();
-        String configuration = BackupJson.text(cluster.config().get().value().document());
+        String configuration = ApiJson.text(cluster.config().get().value().document());
         // The end of a running backup leads to another call.
         if (latest.configuration().equals(Optional.of(configuration)) || !lock.tryLock()) {
             return;

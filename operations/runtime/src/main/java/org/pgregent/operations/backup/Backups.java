@@ -13,6 +13,8 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
@@ -338,7 +340,7 @@ public final class Backups implements AutoCloseable {
                         seen.flatMap(Observation::backup)
                                 .map(BackupSettings::id)
                                 .orElse(""));
-            case "copy" -> BackupJson.fields(restores.contentOfCopy());
+            case "copy" -> ApiJson.fields(restores.contentOfCopy());
             case "discard" -> restores.startRemoval();
             default ->
                 handle(
@@ -380,7 +382,7 @@ public final class Backups implements AutoCloseable {
                                 restores.copy.server().timeline()));
             case "list" -> {
                 BackupCatalog catalog = list(repository);
-                yield BackupJson.fields(
+                yield ApiJson.fields(
                         reports.describe(catalog, restores.ranges(repository, catalog), records, cluster()));
             }
             case "backup" ->
@@ -388,7 +390,10 @@ public final class Backups implements AutoCloseable {
                         "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
             case "verify" -> restores.startDrill(trust.toRestoreFrom(request));
             case "restore" ->
-                restores.startRestore(trust.toRestoreFrom(request), trust.isFormer(), RestoreRequest.of(request));
+                restores.startRestore(
+                        trust.toRestoreFrom(request),
+                        trust.isFormer(),
+                        ApiJson.parse(ApiJson.text(request.get("target")), RestoreTarget.class));
             default ->
                 throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
         };

@@ -10,6 +10,9 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.model.RestoredContent;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
@@ -61,7 +64,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
         private final ArchiveIndex archive;
         private final RestorePlan plan;
 
-        private Source(BackupCatalog database, ArchiveIndex archive, RestoreRequest request) throws PostgresException {
+        private Source(BackupCatalog database, ArchiveIndex archive, RestoreTarget request) throws PostgresException {
             this.database = database;
             this.archive = archive;
             this.plan = new RestorePlanner(database, archive, Optional.empty()).plan(request);
@@ -102,7 +105,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /** Fails if the repository cannot fulfill the request. */
-    public Source choose(BackupCatalog catalog, RestoreRequest request) throws PostgresException, InterruptedException {
+    public Source choose(BackupCatalog catalog, RestoreTarget request) throws PostgresException, InterruptedException {
         BackupCatalog database = catalog.databaseFor(request);
         return new Source(database, ArchiveListing.read(programFor(database), database), request);
     }
@@ -132,7 +135,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 outcome.end().position().bytes(),
                 outcome.lastTransaction().orElse(plan.base().start()),
                 outcome.atTarget());
-        server.write(work.resolve("recovered"), BackupJson.text(recovered));
+        server.write(work.resolve("recovered"), ApiJson.text(recovered));
         return plan.judge(outcome);
     }
 
@@ -142,7 +145,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
             return Optional.empty();
         }
         try {
-            Recovered last = BackupJson.parse(read("../recovered"), Recovered.class);
+            Recovered last = ApiJson.parse(read("../recovered"), Recovered.class);
             return last.attempt().equals(source.attempt())
                     ? Optional.of(source.plan.judge(last.outcome()))
                     : Optional.empty();

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import org.pgregent.admin.model.BackupList;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
@@ -76,9 +77,9 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
                         each.hasChecksumErrors(),
                         foreign.contains(each)))
                 .toList();
-        String drill = records.time(BackupRecords.DRILL_PASSED)
-                .map(time -> time + ", in " + (time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)) + " s")
-                .orElse("none");
+        Optional<BackupList.Drill> drill = records.time(BackupRecords.DRILL_PASSED)
+                .map(time ->
+                        new BackupList.Drill(time, time.getEpochSecond() - records.get(BackupRecords.DRILL_BEGAN)));
         Instant limit = backlogSince().orElse(Instant.MAX);
         return new BackupList(
                 ranges.stream()

@@ -12,6 +12,10 @@ import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.model.RestoredContent;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
@@ -80,11 +84,12 @@ public final class RestoreJobs {
         return job.start(DRILL, progress -> drill(repository, progress));
     }
 
-    Map<String, Object> startRestore(Repository repository, boolean former, RestoreRequest request)
+    Map<String, Object> startRestore(Repository repository, boolean former, RestoreTarget request)
             throws PostgresException, InterruptedException {
         requireUnusedCopy();
         job.stop(DRILL::equals);
-        return job.start("restore " + request.options(), progress -> restore(repository, former, request, progress));
+        return job.start(
+                "restore " + ApiJson.text(request), progress -> restore(repository, former, request, progress));
     }
 
     Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
@@ -107,7 +112,7 @@ public final class RestoreJobs {
             drillCopy.requireRoom(catalog.requireLatest().bytes());
             // A new backup cures none of the failures up to here.
             suspectsBackup = true;
-            RestorePlan plan = planner.plan(RestoreRequest.LATEST);
+            RestorePlan plan = planner.plan(RestoreTarget.LATEST);
             drillCopy.restoreFiles(repository, plan, progress).toRestorePoint(restorePoint);
             long seconds = Duration.between(began, Instant.now()).toSeconds();
             progress.accept("Checking tables and indexes");
@@ -135,11 +140,11 @@ public final class RestoreJobs {
                 .get("name"));
     }
 
-    private String restore(Repository repository, boolean former, RestoreRequest request, Consumer<String> progress)
+    private String restore(Repository repository, boolean former, RestoreTarget request, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         if (!copy.isComplete()) {
             copy.restore(repository, plan(repository, former, request, progress), progress);
-        } else if (!copy.content().atTarget() || !copy.content().options().equals(request.options())) {
+        } else if (!copy.content().atTarget() || !copy.content().target().equals(request)) {
             // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
             throw new PostgresException(
                     "this node has a copy as of " + copy.content().asOf()
@@ -162,7 +167,7 @@ public final class RestoreJobs {
                 "The copy is from a repository that is not trusted, or is no longer in use. " + BackupSettings.RISK);
     }
 
-    private RestorePlan plan(Repository repository, boolean former, RestoreRequest request, Consumer<String> progress)
+    private RestorePlan plan(Repository repository, boolean former, RestoreTarget request, Consumer<String> progress)
             throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
         BackupCatalog database = catalog.databaseFor(request);

@@ -4,6 +4,8 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.model.RestoredContent;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
@@ -21,7 +23,7 @@ import org.pgregent.operations.backup.BackupCatalog.Backup;
  * @param unarchived why the archive may lack the last commits of the history
  */
 record RestorePlan(
-        RestoreRequest request,
+        RestoreTarget request,
         Backup base,
         Timeline timeline,
         Lsn lastSegment,
@@ -66,12 +68,7 @@ record RestorePlan(
             warnings.add("The backup has pages with checksum errors. An earlier one may not; --set chooses it.");
         }
         return new RestoredContent(
-                request.options(),
-                outcome.atTarget(),
-                asOf,
-                outcome.end().timeline().number(),
-                base.label(),
-                warnings);
+                request, outcome.atTarget(), asOf, outcome.end().timeline().number(), base.label(), warnings);
     }
 
     private Optional<String> obstacleAt(WalEnd end) {

@@ -13,6 +13,8 @@ import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
@@ -45,7 +47,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
             Optional<String> flushFailure,
             Optional<Instant> gap) {}
 
-    RestorePlan plan(RestoreRequest request) throws PostgresException {
+    RestorePlan plan(RestoreTarget request) throws PostgresException {
         if (database.backups().isEmpty() || ownTimelines().isEmpty()) {
             throw new PostgresException("there is no backup yet: run 'regentctl backup now'");
         }
@@ -65,7 +67,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     }
 
     /** The archive's times tell when a history was replaced only if its files were archived in order and never copied. */
-    private Optional<Timeline> rival(RestoreRequest request, Timeline tip) {
+    private Optional<Timeline> rival(RestoreTarget request, Timeline tip) {
         if (request.time().isEmpty() || request.timeline().isPresent()) {
             return Optional.empty();
         }
@@ -89,7 +91,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     }
 
     /** Refuses beforehand what would fail after the restore, which may take hours. */
-    private void requireReach(RestoreRequest request, Reach reach, Optional<String> gap, Optional<Instant> flushed)
+    private void requireReach(RestoreTarget request, Reach reach, Optional<String> gap, Optional<Instant> flushed)
             throws PostgresException {
         boolean isArchived =
                 request.time().filter(time -> covers(reach.until(), time)).isPresent();
@@ -111,9 +113,9 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         return time.isBefore(archived.plusSeconds(1));
     }
 
-    private Timeline history(RestoreRequest request) throws PostgresException {
+    private Timeline history(RestoreTarget request) throws PostgresException {
         if (request.timeline().isPresent()) {
-            Timeline chosen = request.timeline().get();
+            Timeline chosen = new Timeline(request.timeline().get());
             if (!archive.timelines().contains(chosen)) {
                 throw new PostgresException("the archive has no timeline " + chosen + ". " + choices());
             }
@@ -166,15 +168,16 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         return tips;
     }
 
-    private Backup base(RestoreRequest request, Timeline tip) throws PostgresException {
+    private Backup base(RestoreTarget request, Timeline tip) throws PostgresException {
         BackupCatalog inHistory = database.keeping(backup -> archive.isInHistory(backup, tip));
-        Optional<Backup> base = inHistory.keeping(request::admits).latest();
+        Optional<Backup> base =
+                inHistory.keeping(backup -> backup.suits(request)).latest();
         if (base.isPresent()) {
             return base.get();
-        } else if (request.set().isPresent()) {
+        } else if (request.backup().isPresent()) {
             throw new PostgresException("no backup %s precedes that time on timeline %s, which has the backups %s"
                     .formatted(
-                            request.set().get(),
+                            request.backup().get(),
                             tip,
                             inHistory.backups().stream().map(Backup::label).toList()));
         } else if (request.time().isPresent()) {

@@ -1,12 +1,13 @@
 package org.pgregent.operations.backup;
 
-import com.fasterxml.jackson.core.JsonProcessingException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.pgregent.admin.model.RestoredContent;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
@@ -77,8 +78,8 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
                     "it has no restored copy: add --to TIME, or name the node that has one with --member");
         }
         try {
-            return BackupJson.parse(Files.readString(contentFile()), RestoredContent.class);
-        } catch (JsonProcessingException e) {
+            return ApiJson.parse(Files.readString(contentFile()), RestoredContent.class);
+        } catch (IOException e) {
             throw new PostgresException(
                     "another version of pgregent has made the copy, so its last commit is unknown: "
                             + "remove it with 'regentctl restore --discard'",
@@ -110,7 +111,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
             // The next start is without the options of the recovery, which would show in the operator's sessions.
             server().stop("fast");
             AtomicFiles.write(sourceFile(), repository.settings().id(), AtomicFiles.PRIVATE_FILE);
-            AtomicFiles.write(contentFile(), BackupJson.text(content), AtomicFiles.PRIVATE_FILE);
+            AtomicFiles.write(contentFile(), ApiJson.text(content), AtomicFiles.PRIVATE_FILE);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();
             throw e;

@@ -161,7 +161,7 @@ final class BackedUpServer implements AutoCloseable {
 
     String restore(Map<String, Object> fields) throws Exception {
         run("discard", Map.of());
-        return run("restore", fields);
+        return run("restore", Map.of("target", fields));
     }
 
     String ordersOfCopy() throws Exception {

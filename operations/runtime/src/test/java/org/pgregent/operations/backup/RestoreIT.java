@@ -13,6 +13,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.model.RestoredContent;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.host.StateEntry;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
@@ -23,7 +27,7 @@ import org.pgregent.pg.sql.Connections;
 @Tag("backup")
 class RestoreIT {
 
-    private static final Map<String, Object> LATEST = Map.of("to", "latest");
+    private static final Map<String, Object> LATEST = Map.of();
 
     private BackedUpServer server;
 
@@ -39,7 +43,7 @@ class RestoreIT {
     }
 
     private BackupList list() throws Exception {
-        return BackupJson.read(server.backups.handle(Map.of("action", "list")), BackupList.class);
+        return ApiJson.parse(ApiJson.text(server.backups.handle(Map.of("action", "list"))), BackupList.class);
     }
 
     private static Instant timeIn(String message) {
@@ -60,18 +64,19 @@ class RestoreIT {
         server.archiveOrder(4);
         assertThat(list().ranges()).extracting(BackupList.Range::timeline).containsExactly(2L, 1L);
 
-        assertThat(server.restore(Map.of("to", beforeACommit.toString()))).startsWith("done");
+        assertThat(server.restore(Map.of("time", beforeACommit.toString()))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2}");
-        assertThat(server.restore(Map.of("to", afterTheLastCommit.toString()))).startsWith("done");
+        assertThat(server.restore(Map.of("time", afterTheLastCommit.toString())))
+                .startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2,3}");
-        assertThat(server.restore(Map.of("to", "latest", "timeline", 1))).startsWith("done");
+        assertThat(server.restore(Map.of("timeline", 1))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2,3}");
         assertThat(server.restore(LATEST)).startsWith("done").doesNotContain("WARNING");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,4}");
 
         // Without the first segment of timeline 2, PostgreSQL would go on with the abandoned commits.
         server.shell("rm $(ls repository/archive/main/*/00000002*/* | head -1)");
-        assertThat(server.restore(Map.of("to", "latest", "accept_gap", true))).startsWith("done");
+        assertThat(server.restore(Map.of("accept_gap", true))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
@@ -85,7 +90,7 @@ class RestoreIT {
         Path placeholder = server.node.dataDir().resolve("pg_wal/archive_status/00000002.history.done");
         PgFixture.await("the archiving of the placeholder", () -> Files.exists(placeholder));
 
-        assertThat(server.restore(Map.of("to", "latest", "timeline", 2))).startsWith("done");
+        assertThat(server.restore(Map.of("timeline", 2))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
@@ -103,7 +108,7 @@ class RestoreIT {
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
         assertThat(timeIn(result)).isBetween(before, after);
         assertThat(result).contains("WARNING", "the archiver is stuck");
-        assertThat(server.restore(Map.of("to", Instant.now().toString())))
+        assertThat(server.restore(Map.of("time", Instant.now().toString())))
                 .startsWith("failed")
                 .contains("outside the restorable range", "the archiver is stuck");
     }
@@ -131,7 +136,7 @@ class RestoreIT {
         server.archive();
         server.flushFails = true;
 
-        String result = server.restore(Map.of("to", time.toString()));
+        String result = server.restore(Map.of("time", time.toString()));
         assertThat(result).startsWith("done");
         assertThat(timeIn(result)).isBefore(time);
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
@@ -148,7 +153,7 @@ class RestoreIT {
         assertThat(server.restore(LATEST)).startsWith("failed").contains("--accept-gap");
         server.shell("rm " + file);
         assertThat(server.restore(LATEST)).startsWith("failed").contains(segment, "--accept-gap");
-        assertThat(server.restore(Map.of("to", "latest", "accept_gap", true)))
+        assertThat(server.restore(Map.of("accept_gap", true)))
                 .startsWith("done")
                 .contains("WARNING");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
@@ -162,7 +167,7 @@ class RestoreIT {
         server.run("backup", Map.of("full", true));
         server.shell("rm repository/backup/main/latest/bundle/1");
 
-        assertThat(server.restore(Map.of("to", "latest", "set", intact))).startsWith("done");
+        assertThat(server.restore(Map.of("backup", intact))).startsWith("done");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
         assertThat(server.restore(LATEST)).startsWith("failed").contains("--set");
         assertThat(server.run("verify", Map.of())).startsWith("failed");
@@ -257,7 +262,7 @@ class RestoreIT {
                 .orElse("")
                 .contains("strict"));
 
-        RebuiltDatabase.Source source = rebuilt.choose(rebuilt.open(options).get(0), RestoreRequest.LATEST);
+        RebuiltDatabase.Source source = rebuilt.choose(rebuilt.open(options).get(0), RestoreTarget.LATEST);
         assertThat(source.configuration()).contains("{\"synchronous_mode_strict\":true}");
         Path bin = server.backups.restores().copy.programs().find("postgres").getParent();
         RestoredContent content = rebuilt.restore(source, bin, line -> {});

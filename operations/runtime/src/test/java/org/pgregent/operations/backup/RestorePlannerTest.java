@@ -12,12 +12,14 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.BackupList.Ending;
+import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
-import org.pgregent.operations.backup.BackupList.Ending;
 import org.pgregent.pg.observe.Timelines;
 
 /** Times are minutes, and positions are the numbers of segments. */
@@ -39,7 +41,7 @@ class RestorePlannerTest {
         timeline(2, 101, "1 0/A000100");
         wal(2, 10, 20, 102, 200);
         assertThat(choice(at(50))).isEqualTo("first to 2");
-        assertThat(choice(RestoreRequest.LATEST)).isEqualTo("first to 2");
+        assertThat(choice(RestoreTarget.LATEST)).isEqualTo("first to 2");
         assertThat(planner().ranges()).hasSize(1);
     }
 
@@ -50,7 +52,7 @@ class RestorePlannerTest {
         wal(2, 5, 7, 111, 200);
         assertThat(choice(at(90))).isEqualTo("abandoned to 1");
         assertThat(choice(at(150))).isEqualTo("first to 2");
-        assertThat(choice(RestoreRequest.LATEST)).isEqualTo("first to 2");
+        assertThat(choice(RestoreTarget.LATEST)).isEqualTo("first to 2");
         assertThatThrownBy(() -> choice(at(105))).hasMessageContainingAll("outside", "on timeline 1", "on timeline 2");
     }
 
@@ -59,9 +61,8 @@ class RestorePlannerTest {
         timeline(2, 60, "1 0/5000100");
         wal(2, 5, 7, 61, 90);
         assertThatThrownBy(() -> choice(at(70))).hasMessageContainingAll("[1, 2]", "--timeline");
-        assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("--timeline");
-        assertThat(choice(new RestoreRequest(
-                        Optional.of(minute(70)), Optional.empty(), Optional.of(new Timeline(1)), false)))
+        assertThatThrownBy(() -> choice(RestoreTarget.LATEST)).hasMessageContaining("--timeline");
+        assertThat(choice(new RestoreTarget(Optional.of(minute(70)), Optional.empty(), Optional.of(1L), false)))
                 .isEqualTo("first to 1");
 
         running(1, 1, Optional.empty());
@@ -79,7 +80,7 @@ class RestorePlannerTest {
     @Test
     void aNewGenerationIsNeverAnsweredWithTheDiscardedData() throws Exception {
         running(4, 4, Optional.empty());
-        assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("data was replaced");
+        assertThatThrownBy(() -> choice(RestoreTarget.LATEST)).hasMessageContaining("data was replaced");
 
         timeline(4, 101, "1 0/A000000\n2 0/B000100");
         wal(4, 11, 20, 102, 200);
@@ -96,25 +97,25 @@ class RestorePlannerTest {
         backup("discarded", 2, 11, 110);
         timeline(4, 201, "1 0/9000000\n2 0/C000100");
         wal(4, 12, 13, 202, 210);
-        assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("timeline 4 has no backup");
+        assertThatThrownBy(() -> choice(RestoreTarget.LATEST)).hasMessageContaining("timeline 4 has no backup");
     }
 
     @Test
     void aGapSplitsTheRangeAndIsNotTheEnd() throws Exception {
         wal(1, 12, 20, 120, 200);
         assertThat(choice(at(50))).isEqualTo("first to 1");
-        assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("00000001000000000000000A");
+        assertThatThrownBy(() -> choice(RestoreTarget.LATEST)).hasMessageContaining("00000001000000000000000A");
         assertThatThrownBy(() -> planner().plan(at(99)).judge(endingIn(9, 95))).hasMessageContaining("--accept-gap");
 
         backup("second", 1, 15, 150);
-        assertThat(choice(RestoreRequest.LATEST)).isEqualTo("second to 1");
+        assertThat(choice(RestoreTarget.LATEST)).isEqualTo("second to 1");
         assertThat(planner().ranges()).extracting(BackupList.Range::to).containsExactly(minute(200), minute(100));
     }
 
     @Test
     void walThatTheClusterHasGivenUpIsAGapEvenIfNothingFollows() {
         running(1, 1, Optional.of(minute(130)));
-        assertThatThrownBy(() -> choice(RestoreRequest.LATEST)).hasMessageContaining("--accept-gap");
+        assertThatThrownBy(() -> choice(RestoreTarget.LATEST)).hasMessageContaining("--accept-gap");
     }
 
     @Test
@@ -130,12 +131,12 @@ class RestorePlannerTest {
         BackupCatalog old = planner().database();
         BackupCatalog discarded = new BackupCatalog("main", "2", 18, "18-2", backups, "", Optional.of(old));
         BackupCatalog back = new BackupCatalog("main", "1", 15, "15-3", List.of(), "", Optional.of(discarded));
-        assertThatThrownBy(() -> back.databaseFor(RestoreRequest.LATEST))
+        assertThatThrownBy(() -> back.databaseFor(RestoreTarget.LATEST))
                 .hasMessageContainingAll("version 15", "--accept-gap");
-        assertThat(back.databaseFor(new RestoreRequest(Optional.empty(), Optional.empty(), Optional.empty(), true)))
+        assertThat(back.databaseFor(new RestoreTarget(Optional.empty(), Optional.empty(), Optional.empty(), true)))
                 .isEqualTo(old);
-        RestoreRequest afterTheReturn =
-                new RestoreRequest(Optional.of(minute(500)), Optional.empty(), Optional.empty(), true);
+        RestoreTarget afterTheReturn =
+                new RestoreTarget(Optional.of(minute(500)), Optional.empty(), Optional.empty(), true);
         assertThatThrownBy(() -> back.databaseFor(afterTheReturn)).hasMessageContaining("discarded");
     }
 
@@ -159,8 +160,8 @@ class RestorePlannerTest {
         return Instant.EPOCH.plus(Duration.ofMinutes(number));
     }
 
-    private static RestoreRequest at(int minute) {
-        return new RestoreRequest(Optional.of(minute(minute)), Optional.empty(), Optional.empty(), false);
+    private static RestoreTarget at(int minute) {
+        return new RestoreTarget(Optional.of(minute(minute)), Optional.empty(), Optional.empty(), false);
     }
 
     private static RestorePlan.Outcome endingIn(int segment, int lastCommit) {
@@ -202,7 +203,7 @@ class RestorePlannerTest {
                 cluster);
     }
 
-    private String choice(RestoreRequest request) throws PostgresException {
+    private String choice(RestoreTarget request) throws PostgresException {
         RestorePlan plan = planner().plan(request);
         return plan.base().label() + " to " + plan.timeline();
     }

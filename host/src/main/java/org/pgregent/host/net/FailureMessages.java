@@ -1,4 +1,4 @@
-package org.pgregent.ctl.client;
+package org.pgregent.host.net;
 
 public final class FailureMessages {
 

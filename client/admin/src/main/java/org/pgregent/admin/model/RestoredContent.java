@@ -1,4 +1,4 @@
-package org.pgregent.operations.backup;
+package org.pgregent.admin.model;
 
 import java.time.Instant;
 import java.util.ArrayList;
@@ -8,19 +8,19 @@ import java.util.stream.Collectors;
 /**
  * What a recovery has produced, which may be less than was requested.
  *
- * @param options the {@link RestoreRequest#options} that have led to it
+ * @param target what was requested
  * @param atTarget whether it has found a commit after the requested time, so that a repetition could not get more
  * @param asOf the time of the last transaction that was replayed, or the backup's start if there was none
  * @param timeline the timeline on which the recovery has ended
  * @param warnings sentences that the operator must see before relying on the data
  */
 public record RestoredContent(
-        String options, boolean atTarget, Instant asOf, long timeline, String backup, List<String> warnings) {
+        RestoreTarget target, boolean atTarget, Instant asOf, long timeline, String backup, List<String> warnings) {
 
-    RestoredContent withWarning(String warning) {
+    public RestoredContent withWarning(String warning) {
         List<String> all = new ArrayList<>(warnings);
         all.add(warning);
-        return new RestoredContent(options, atTarget, asOf, timeline, backup, List.copyOf(all));
+        return new RestoredContent(target, atTarget, asOf, timeline, backup, List.copyOf(all));
     }
 
     /** Returns a sentence about the subject, such as "The copy", and a line for each warning. */

@@ -1,18 +1,22 @@
-package org.pgregent.operations.backup;
+package org.pgregent.admin.model;
 
 import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
+import java.util.Optional;
 
 /**
- * The answer to {@code regentctl backup list}.
+ * The backups in the repository, and the times that can be restored.
  *
  * @param ranges the latest first
  * @param backups the oldest first
- * @param drill when the last successful drill ran, in words
+ * @param drill the last successful drill
  * @param program the command line that runs pgBackRest on the repository
  */
-public record BackupList(List<Range> ranges, List<Entry> backups, String drill, String program) {
+public record BackupList(List<Range> ranges, List<Entry> backups, Optional<Drill> drill, String program) {
+
+    /** A trial restore, and how long it took. */
+    public record Drill(Instant time, long seconds) {}
 
     public enum Ending {
         /** The cluster still adds to the range. */
@@ -37,13 +41,18 @@ public record BackupList(List<Range> ranges, List<Entry> backups, String drill, 
             return "from %s to %s on timeline %s".formatted(from, to, timeline);
         }
 
-        Range endingBy(Instant limit) {
+        /** Returns the part of this range up to the limit. */
+        public Range endingBy(Instant limit) {
             Instant end = Collections.max(List.of(from, Collections.min(List.of(to, limit))));
             return new Range(version, timeline, from, end, endLsn, lastBackup, ending);
         }
     }
 
-    /** @param foreign whether another cluster has taken the backup */
+    /**
+     * One backup.
+     *
+     * @param foreign whether another cluster has taken it
+     */
     public record Entry(
             String label,
             boolean full,

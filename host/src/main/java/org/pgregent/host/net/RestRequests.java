@@ -1,13 +1,15 @@
-package org.pgregent.rest.client;
+package org.pgregent.host.net;
 
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.URI;
 import java.net.http.HttpRequest;
+import java.nio.charset.StandardCharsets;
+import java.util.Base64;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.pgregent.core.model.HostAndPort;
 
 /**
  * Builds HTTP requests, also for host names that the JDK client rejects, such as {@code pg_1} or {@code db-1.1}. Such a
@@ -16,6 +18,8 @@ import org.pgregent.core.model.HostAndPort;
 public final class RestRequests {
 
     private static final Pattern API_URL = Pattern.compile("(https?://[\\w.:%\\[\\]-]+)(/patroni)?/?");
+
+    private static final Pattern NAME_AND_PORT = Pattern.compile("(?:.*@)?+(\\w[\\w.-]{0,254})(:\\d{1,5}|)");
 
     private RestRequests() {}
 
@@ -47,17 +51,37 @@ public final class RestRequests {
         if (!needLookup(url)) {
             return HttpRequest.newBuilder(url);
         }
-        HostAndPort named = HostAndPort.of(url, "https".equals(url.getScheme()) ? 443 : 80)
-                .orElseThrow(() -> new IllegalArgumentException(url + " does not contain a host name"));
-        HostAndPort found = new HostAndPort(InetAddress.getByName(named.host()).getHostAddress(), named.port());
+        Matcher named = NAME_AND_PORT.matcher(Objects.toString(url.getRawAuthority(), ""));
+        if (!named.matches()) {
+            throw new IllegalArgumentException(url + " does not contain a host name");
+        }
+        String address = InetAddress.getByName(named.group(1)).getHostAddress();
+        String found = (address.contains(":") ? "[" + address + "]" : address) + named.group(2);
         String query = url.getRawQuery() == null ? "" : "?" + url.getRawQuery();
         HttpRequest.Builder request =
                 HttpRequest.newBuilder(URI.create(url.getScheme() + "://" + found + url.getRawPath() + query));
         try {
-            return request.header("Host", named.toString());
+            return request.header("Host", named.group(1) + named.group(2));
         } catch (IllegalArgumentException notAllowed) {
             // An embedding application's JVM may forbid the Host header. Omit it; only a name-based proxy needs it.
             return request;
         }
+    }
+
+    /** Returns a request with an optional JSON body, and with Basic authentication as "user:password". */
+    public static HttpRequest.Builder withJson(
+            String method, URI url, Optional<String> json, Optional<String> credentials) throws IOException {
+        HttpRequest.Builder request = to(url).method(
+                        method,
+                        json.map(HttpRequest.BodyPublishers::ofString).orElse(HttpRequest.BodyPublishers.noBody()));
+        if (json.isPresent()) {
+            request.header("Content-Type", "application/json");
+        }
+        credentials.ifPresent(pair -> request.header("Authorization", basic(pair)));
+        return request;
+    }
+
+    public static String basic(String credentials) {
+        return "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8));
     }
 }

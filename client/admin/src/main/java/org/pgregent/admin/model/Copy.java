@@ -1,0 +1,11 @@
+package org.pgregent.admin.model;
+
+/**
+ * A restored database that runs beside the cluster. It accepts connections only through its Unix socket.
+ *
+ * @param member the member on whose machine it runs
+ * @param user the superuser, who needs no password there
+ */
+public record Copy(
+        String member, RestoredContent content, String socketDirectory, int port, String user, String summary)
+        implements Result {}

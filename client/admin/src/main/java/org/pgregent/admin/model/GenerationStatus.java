@@ -1,0 +1,29 @@
+package org.pgregent.admin.model;
+
+import java.time.Instant;
+import java.util.Optional;
+
+/**
+ * What restores and upgrades have done to the cluster's data.
+ *
+ * @param generation the ID of the data; zero until the first restore or upgrade
+ * @param lastChange the running or the last restore, upgrade or return
+ * @param lastUpgrade the options of that change, if it is an upgrade
+ */
+public record GenerationStatus(
+        long generation,
+        Optional<WayBackStandby> held,
+        Optional<OperationStatus> lastChange,
+        Optional<UpgradeRequest> lastUpgrade,
+        String summary) {
+    /**
+     * The standby that keeps the old version after an upgrade.
+     *
+     * @param expectedEnd when it will reach its limit of time or WAL, and be upgraded too
+     */
+    public record WayBackStandby(String member, Instant expectedEnd) {}
+
+    public Optional<OperationStatus> running() {
+        return lastChange.filter(OperationStatus::isRunning);
+    }
+}

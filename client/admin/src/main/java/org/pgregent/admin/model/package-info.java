@@ -1,0 +1,5 @@
+/** The requests, the responses and the exceptions of the administration API. */
+@NullMarked
+package org.pgregent.admin.model;
+
+import org.jspecify.annotations.NullMarked;

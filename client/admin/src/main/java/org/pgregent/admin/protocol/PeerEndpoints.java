@@ -1,0 +1,157 @@
+package org.pgregent.admin.protocol;
+
+import static org.pgregent.admin.protocol.Endpoint.Access.ADMINISTRATOR;
+import static org.pgregent.admin.protocol.Endpoint.Access.AUTHENTICATED;
+import static org.pgregent.admin.protocol.Endpoint.get;
+import static org.pgregent.admin.protocol.Endpoint.post;
+import static org.pgregent.admin.protocol.Endpoint.start;
+
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.admin.model.Completed;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.RepositoryAccess;
+import org.pgregent.admin.model.Secret;
+import org.pgregent.admin.model.UpgradeFindings;
+import org.pgregent.admin.protocol.Endpoint.Empty;
+
+/** The actions that agents request of each other. Each concerns only the member that receives it. */
+public final class PeerEndpoints {
+    /**
+     * The parts of a proposed configuration that a member can check.
+     *
+     * @param parameters the changed parameters of PostgreSQL
+     * @param pooler that section, if it has changed
+     */
+    public record ConfigProposal(Map<String, Object> parameters, Map<String, Object> pooler) {
+        public boolean isEmpty() {
+            return parameters.isEmpty() && pooler.isEmpty();
+        }
+    }
+
+    /**
+     * Why a proposed configuration would not work on a member.
+     *
+     * @param incomplete why the check could not be completed
+     */
+    public record ConfigFindings(List<String> errors, Optional<String> incomplete) {}
+
+    /**
+     * Names the file in which each node keeps the options of a repository.
+     *
+     * @param owner the ID by which the repository knows this cluster
+     */
+    public record RepositoryRef(String id, Optional<String> owner) {
+        public RepositoryRef {
+            if (!id.matches("r[0-9a-f]{1,32}")) {
+                throw new IllegalArgumentException("the ID of a repository is an r and up to 32 hexadecimal digits");
+            }
+        }
+    }
+
+    /** The lines of pgBackRest's configuration that are the same on all nodes. */
+    public record RepositoryKeys(List<Secret> lines) {}
+
+    /** A repository that a member is to save and to try. */
+    public record RepositoryTrial(RepositoryRef ref, RepositoryAccess access, int keepDays) {}
+
+    /**
+     * What a member has found in a repository, and in its own settings for archiving.
+     *
+     * @param unexposed whether the repository is empty, and none of the member's former keys opens it
+     * @param needsRestart whether archive_mode is off
+     * @param hasArchive whether the member already archives WAL somewhere
+     */
+    public record RepositoryFindings(
+            boolean hasBackups, boolean hasOtherOwner, boolean unexposed, boolean needsRestart, boolean hasArchive) {}
+
+    /** A named point in the WAL. */
+    public record RestorePoint(String name) {}
+
+    /** The options of a check before a major upgrade. */
+    public record UpgradeTrial(int version, boolean trustSchema) {}
+
+    /**
+     * A member's data directories.
+     *
+     * @param obstacles why the directory in use could not be exchanged for another
+     */
+    public record DataDirectories(List<String> obstacles, List<OldDirectory> old) {}
+
+    /** A directory that a restore or an upgrade has set aside. */
+    public record OldDirectory(String path, Content content) {
+        public enum Content {
+            /** A tablespace, WAL, or the remains of an upgraded data directory. */
+            FILES,
+            DATABASE,
+            DATABASE_WITH_UNARCHIVED_WAL
+        }
+    }
+
+    /** The old directories whose removal an operator has confirmed. */
+    public record OldDataRemoval(long generation, List<OldDirectory> directories) {}
+
+    /**
+     * A position in the new data of a restore or an upgrade.
+     *
+     * @param entry the number of a file
+     */
+    public record PieceRef(long generation, int entry, long offset) {
+        public PieceRef {
+            if (entry < 0 || offset < 0) {
+                throw new IllegalArgumentException("entry and offset must not be negative");
+            }
+        }
+    }
+
+    /** A compressed part of the new data, and the position of the next one. */
+    public record Piece(byte[] content, int nextEntry, long nextOffset, boolean last) {}
+
+    /** Checks a proposed configuration, and changes nothing. */
+    public static final Endpoint<ConfigProposal, ConfigFindings> CHECK_CONFIG = new Endpoint<>(
+            Endpoint.Method.POST,
+            "/regent/check-config",
+            ADMINISTRATOR,
+            ConfigProposal.class,
+            ConfigFindings.class,
+            Optional.empty());
+
+    /** Gives a new member the keys of the repository. */
+    public static final Endpoint<RepositoryRef, RepositoryKeys> REPOSITORY_KEYS =
+            post("peer/repository/keys", AUTHENTICATED, RepositoryRef.class, RepositoryKeys.class);
+
+    /** Saves the keys of a repository, and tries them. The primary also creates the cluster's place there. */
+    public static final Endpoint<RepositoryTrial, RepositoryFindings> TRY_REPOSITORY =
+            post("peer/repository/try", AUTHENTICATED, RepositoryTrial.class, RepositoryFindings.class);
+
+    /** Deletes the keys of a repository that is not in use. */
+    public static final Endpoint<RepositoryRef, Empty> FORGET_REPOSITORY =
+            post("peer/repository/forget", AUTHENTICATED, RepositoryRef.class, Empty.class);
+
+    /** Makes this cluster the owner of a repository. */
+    public static final Endpoint<RepositoryRef, Empty> TAKE_OVER_REPOSITORY =
+            post("peer/repository/take-over", AUTHENTICATED, RepositoryRef.class, Empty.class);
+
+    /** Creates a restore point on the primary, and waits until it is archived. */
+    public static final Endpoint<Empty, RestorePoint> RESTORE_POINT =
+            post("peer/restore-points", AUTHENTICATED, Empty.class, RestorePoint.class);
+
+    /** Finds the obstacles to a major upgrade. The primary also rehearses it. */
+    public static final Endpoint<UpgradeTrial, OperationStatus> CHECK_UPGRADE =
+            start("peer/upgrade-checks", AUTHENTICATED, UpgradeTrial.class, UpgradeFindings.class);
+
+    /** Describes the data directories. */
+    public static final Endpoint<Empty, DataDirectories> DATA_DIRECTORIES =
+            get("peer/data-directories", AUTHENTICATED, Empty.class, DataDirectories.class);
+
+    /** Deletes old data directories. */
+    public static final Endpoint<OldDataRemoval, OperationStatus> REMOVE_OLD_DATA =
+            start("peer/data-directories/remove", AUTHENTICATED, OldDataRemoval.class, Completed.class);
+
+    /** Returns a part of the new data of a restore or an upgrade. */
+    public static final Endpoint<PieceRef, Piece> NEW_DATA =
+            post("peer/new-data", AUTHENTICATED, PieceRef.class, Piece.class);
+
+    private PeerEndpoints() {}
+}
