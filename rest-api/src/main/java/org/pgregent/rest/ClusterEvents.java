@@ -28,7 +28,7 @@ final class ClusterEvents {
         json.put("members", members);
         json.put("draining", draining);
         if (draining && cluster.change().isUnderWay()) {
-            json.put("pause_seconds", cluster.change().pause().toSeconds());
+            json.put("pause_seconds", cluster.change().request().pause().toSeconds());
         }
         cluster.drain()
                 .filter(key -> draining)

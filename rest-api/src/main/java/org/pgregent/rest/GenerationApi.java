@@ -13,9 +13,10 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationKeyFormat;
+import org.pgregent.core.model.GenerationRequest;
+import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
@@ -46,8 +47,7 @@ public record GenerationApi(
                 case "status" -> status(read());
                 case "restore" -> restore(read(), request);
                 case "upgrade" -> upgrade(read(), request);
-                case "check-back" ->
-                    Map.of("key", checkedWayBack(read(), request).fields());
+                case "check-back" -> Map.of("key", GenerationKeyFormat.write(checkedWayBack(read(), request)));
                 case "back" -> back(read(), request);
                 case "finish" -> finish(read(), request);
                 case "cancel" -> cancel(read());
@@ -69,7 +69,7 @@ public record GenerationApi(
                 .ifPresent(view -> members.put(member.name().value(), view.fields())));
         return Map.of(
                 "key",
-                cluster.change().fields(),
+                GenerationKeyFormat.write(cluster.change()),
                 "members",
                 members,
                 "position",
@@ -85,29 +85,46 @@ public record GenerationApi(
         long highest = Math.max(
                 number(request, "highest_timeline"),
                 board.last().orElseThrow().decision().memory().dcs().highestTimeline());
-        return write(cluster, requesting(Kind.RESTORE, cluster, request).with(Field.TIMELINE, highest + 2));
+        return write(cluster, requesting(new GenerationRequest.ToCopy(highest + 2), nextId(cluster), cluster, request));
     }
 
     private Map<String, Object> upgrade(ClusterView cluster, Map<String, ?> request)
             throws PostgresException, DcsException {
-        GenerationKey key =
-                requesting(Kind.UPGRADE, cluster, request).with(Field.HOLD, Objects.toString(request.get("hold"), ""));
-        require(key.names(Field.COORDINATOR, me), me + " is no longer the primary: repeat this command");
+        String name = Objects.toString(request.get("hold"), "");
+        Optional<GenerationRequest.StandbyToHold> hold = name.isEmpty()
+                ? Optional.empty()
+                : Optional.of(new GenerationRequest.StandbyToHold(
+                        new NodeName(name),
+                        number(request, "hold_mb") << 20,
+                        Duration.ofSeconds(number(request, "hold_seconds")),
+                        request.get("wal_rate") instanceof Number rate ? rate.longValue() : 0));
+        List<?> slots = request.get("lost_slots") instanceof List<?> list ? list : List.of();
+        GenerationKey key = requesting(
+                new GenerationRequest.ToVersion(
+                        (int) number(request, "version"),
+                        hold,
+                        slots.stream().map(String::valueOf).toList(),
+                        Boolean.TRUE.equals(request.get("trust_schema"))),
+                nextId(cluster),
+                cluster,
+                request);
+        require(key.coordinator().equals(Optional.of(me)), me + " is no longer the primary: repeat this command");
         Settings settings = board.last().orElseThrow().settings();
         List<NodeName> synchronous = cluster.members().stream()
                 .filter(other -> !other.name().equals(me)
                         && !other.tags().noSync()
                         && !other.tags().noStream())
                 .map(MemberView::name)
-                .filter(other -> key.names(Field.MEMBERS, other))
+                .filter(other -> key.request().members().contains(other))
                 .toList();
         require(
                 !settings.sync().strict() || !synchronous.isEmpty(),
                 "with synchronous_mode_strict, commits would wait until a standby is cloned: see 'regentctl health'");
-        for (NodeName held : key.nodes(Field.HOLD)) {
+        if (hold.isPresent()) {
+            NodeName held = hold.get().name();
             require(
                     !held.equals(me)
-                            && key.names(Field.MEMBERS, held)
+                            && key.request().members().contains(held)
                             && cluster.member(held)
                                     .filter(member -> !member.tags().noFailover())
                                     .isPresent(),
@@ -129,19 +146,7 @@ public record GenerationApi(
                     !settings.sync().strict() || !synchronous.equals(List.of(held)),
                     "with synchronous_mode_strict, commits would wait for the held standby: add --no-hold");
         }
-        return write(
-                cluster,
-                key.with(Field.VERSION, number(request, "version"))
-                        .with(Field.PAUSE_SECONDS, number(request, "pause_seconds"))
-                        .with(Field.TRUST_SCHEMA, Boolean.TRUE.equals(request.get("trust_schema")) ? "true" : "")
-                        .with(Field.HOLD_BYTES, number(request, "hold_mb") << 20)
-                        .with(Field.HOLD_SECONDS, number(request, "hold_seconds"))
-                        .with(
-                                Field.HELD_WAL_RATE,
-                                request.get("wal_rate") instanceof Number rate ? rate.longValue() : 0)
-                        .with(
-                                Field.LOST_SLOTS,
-                                request.get("lost_slots") instanceof List<?> slots ? slots : List.of()));
+        return write(cluster, key);
     }
 
     private Map<String, Object> back(ClusterView cluster, Map<String, ?> request)
@@ -153,12 +158,12 @@ public record GenerationApi(
     private GenerationKey checkedWayBack(ClusterView cluster, Map<String, ?> request)
             throws PostgresException, IOException, InterruptedException {
         requireConfirmedGeneration(cluster, request);
-        require(cluster.change().names(Field.HELD, me), me + " no longer has the former version");
+        require(cluster.change().isHeld(me), me + " no longer has the former version");
         require(
                 !board.last().orElseThrow().settings().sync().strict(),
                 "commits would wait until a standby is cloned: first run 'regentctl edit-config -s synchronous_mode_strict=false'");
-        GenerationKey key = requesting(Kind.BACK, cluster, request).with(Field.MEMBERS, me);
-        Generation own = node.describeOwnData(key.change());
+        Generation own = node.describeOwnData(nextId(cluster));
+        GenerationKey key = requesting(new GenerationRequest.ToHeldData(own), own.id(), cluster, request);
         require(
                 key.generation().filter(now -> now.version() > own.version()).isPresent(),
                 me + " no longer has the former version");
@@ -170,7 +175,7 @@ public record GenerationApi(
                 obstacles.isEmpty(),
                 "PostgreSQL %s would not work: %s. Correct that, and repeat this command. Nothing was changed"
                         .formatted(own.version(), String.join("; ", obstacles)));
-        return key.with(Field.RETURN_TO, own);
+        return key;
     }
 
     /** The generation may have changed during the prompt. An older regentctl omits this field. */
@@ -178,7 +183,11 @@ public record GenerationApi(
             throws PostgresException {
         Object confirmed = request.get("generation");
         require(
-                confirmed == null || confirmed.equals(cluster.change().text(Field.GENERATION)),
+                confirmed == null
+                        || confirmed.equals(cluster.change()
+                                .generation()
+                                .map(String::valueOf)
+                                .orElse("")),
                 "the cluster has been upgraded or restored meanwhile: repeat this command");
     }
 
@@ -207,31 +216,41 @@ public record GenerationApi(
                 cluster.change().stage() == Stage.COMMITTED
                         || !cluster.change().isUnderWay() && primaryOf(cluster).isPresent(),
                 "the held standby stays the way back until the new version has a primary: see 'regentctl health'");
-        return write(cluster, cluster.change().with(Field.HELD, ""));
+        return write(cluster, cluster.change().withoutHeldStandby());
     }
 
-    private GenerationKey requesting(Kind kind, ClusterView cluster, Map<String, ?> request) throws PostgresException {
+    private long nextId(ClusterView cluster) {
+        return cluster.change().nextId(clock.wall());
+    }
+
+    private GenerationKey requesting(
+            GenerationRequest.Target target, long id, ClusterView cluster, Map<String, ?> request)
+            throws PostgresException {
+        Kind kind = target.kind();
+        require(cluster.change().stage() != Stage.UNKNOWN, "this agent cannot read the key /regent_generation");
         GenerationKey key = cluster.change();
         // A generation that never gets a primary must not bar the way out.
         require(
                 !key.isUndecided() && (!key.isUnderWay() || kind != Kind.UPGRADE && key.stage() != Stage.COMMITTED),
                 "the " + key.kind().description() + " is still running");
         require(
-                kind == Kind.BACK || key.nodes(Field.HELD).isEmpty(),
+                kind == Kind.BACK || key.held().isEmpty(),
                 "the last upgrade is not finished: run 'regentctl upgrade --finish' or '--back'");
         require(!cluster.isStandbyCluster(), "a standby cluster has the data of its source: do this there");
         require(!board.last().orElseThrow().settings().paused(), "the cluster is paused: run 'regentctl resume'");
         for (MemberView member : cluster.members()) {
             require(member.runsPgregent(), member.name() + " runs Patroni: replace that agent first");
         }
-        return key.requesting(kind, clock.wall())
-                .with(Field.SOURCE, me)
-                .with(Field.MEMBERS, confirmedMembers(cluster, request))
-                .with(
-                        Field.COORDINATOR,
-                        primaryOf(cluster).map(MemberView::name).stream().toList())
-                .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
-                .with(Field.NO_DRAIN, Boolean.FALSE.equals(request.get("drain")) ? "true" : "");
+        return key.requesting(
+                new GenerationRequest(
+                        id,
+                        Optional.empty(),
+                        Optional.of(me),
+                        kind == Kind.BACK ? List.of(me) : confirmedMembers(cluster, request),
+                        kind == Kind.UPGRADE ? Duration.ofSeconds(number(request, "pause_seconds")) : PAUSE,
+                        !Boolean.FALSE.equals(request.get("drain")),
+                        target),
+                primaryOf(cluster).map(MemberView::name));
     }
 
     private Map<String, Object> cancel(ClusterView cluster) throws PostgresException, DcsException {
@@ -255,13 +274,13 @@ public record GenerationApi(
         require(
                 dcs.put(
                                 layout.generation(),
-                                layout.renderObject(next.fields()),
+                                layout.renderObject(GenerationKeyFormat.write(next)),
                                 seen,
                                 Optional.empty(),
                                 board.retryTimeout())
                         .written(),
                 "the cluster has changed meanwhile: repeat this command");
-        return Map.of("key", next.fields());
+        return Map.of("key", GenerationKeyFormat.write(next));
     }
 
     private static Optional<MemberView> primaryOf(ClusterView cluster) {

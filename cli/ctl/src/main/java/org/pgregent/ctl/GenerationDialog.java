@@ -11,8 +11,8 @@ import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationKeyFormat;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.ctl.client.ClusterState;
@@ -51,7 +51,7 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
     }
 
     static GenerationKey key(Map<String, Object> answer) {
-        return GenerationKey.of(new DynamicConfig(answer).section("key"));
+        return GenerationKeyFormat.read(new DynamicConfig(answer).section("key"));
     }
 
     static List<String> strings(Map<String, Object> answer, String field) {
@@ -142,7 +142,7 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                 throw new CtlException("the DCS no longer knows of " + what + ": see 'regentctl health'");
             } else if (key.stage() == Stage.ABORTED) {
                 throw new CtlException(what + " was aborted, and the cluster goes on with its data as it was: "
-                        + key.text(Field.REASON));
+                        + key.progress().reason());
             } else if (key.stage() == Stage.DONE) {
                 return key;
             }
@@ -158,7 +158,7 @@ record GenerationDialog(CtlCommand command, ClusterState state) {
                     case PREPARING -> "Preparing, while clients work";
                     case CONVERTING -> "The primary is stopped";
                     case COMMITTED, STARTING -> "Committed; starting the new data";
-                    case JOINING, DONE, ABORTED -> "Waiting for the standbys";
+                    case JOINING, DONE, ABORTED, UNKNOWN -> "Waiting for the standbys";
                 }));
         DynamicConfig members = new DynamicConfig(new DynamicConfig(answer).section("members"));
         members.document().keySet().forEach(name -> GenerationView.of(members.section(name))

@@ -9,6 +9,7 @@ import org.pgregent.admin.model.BackupList;
 import org.pgregent.admin.model.RestoredContent;
 import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationRequest;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
@@ -122,7 +123,9 @@ final class RestoreCommand extends CtlCommand {
 
     private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
         GenerationKey key = GenerationDialog.key(dialog.askAny("status"));
-        if (!key.isUnderWay() || key.kind() != GenerationKey.Kind.RESTORE || target.hasTime() && !key.isUndecided()) {
+        if (!key.isUnderWay()
+                || key.kind() != GenerationRequest.Kind.RESTORE
+                || target.hasTime() && !key.isUndecided()) {
             List<Member> members = dialog.requireAbleMembers();
             if (target.hasTime()) {
                 restore(agent);
@@ -158,7 +161,9 @@ final class RestoreCommand extends CtlCommand {
                         "The cluster runs on the restored data. When you no longer need the former data, run 'regentctl restore --discard-former'.");
         terminal().println("New commits can be restored only from the next backup on.");
         BackupAgent leader = BackupAgent.leader(this, lastKnownState(name));
-        terminal().println(BackupListing.wayBack(ranges(leader), done.shutdownCheckpoint()));
+        terminal()
+                .println(BackupListing.wayBack(
+                        ranges(leader), done.progress().checkpoint().map(GenerationKey.Checkpoint::at)));
         leader.run("backup", Map.of());
     }
 

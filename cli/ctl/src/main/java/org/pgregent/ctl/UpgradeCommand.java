@@ -10,9 +10,9 @@ import java.util.Optional;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest;
+import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.Hold;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.ctl.client.CtlException;
@@ -136,7 +136,7 @@ final class UpgradeCommand extends CtlCommand {
             follow(dialog, key);
         } else if (back) {
             back(dialog, key, position.bytes());
-        } else if (key.isUnderWay() || !key.nodes(Field.HELD).isEmpty()) {
+        } else if (key.isUnderWay() || !key.held().isEmpty()) {
             throw new CtlException(describe(key, position));
         } else {
             upgrade(dialog);
@@ -146,13 +146,26 @@ final class UpgradeCommand extends CtlCommand {
 
     /** Refuses to follow a running upgrade whose options differ from this command's. */
     private void requireSameRequest(GenerationKey running) throws CtlException {
-        String held = running.text(Field.HOLD);
-        boolean otherVersion = version.isPresent() && version.get() != running.number(Field.VERSION);
+        String held =
+                running.request().hold().map(standby -> standby.name().value()).orElse("");
+        boolean otherVersion = version.isPresent()
+                && version.get()
+                        != running.request()
+                                .upgrade()
+                                .map(GenerationRequest.ToVersion::version)
+                                .orElse(0)
+                                .intValue();
         boolean otherHold = !held.equals(noHold ? "" : hold.orElse(held));
         if (otherVersion || otherHold) {
             throw new CtlException(
                     "an upgrade to version %s that holds %s is running: abort it with --cancel, or see --status"
-                            .formatted(running.text(Field.VERSION), held.isEmpty() ? "no standby" : held));
+                            .formatted(
+                                    running.request()
+                                            .upgrade()
+                                            .map(GenerationRequest.ToVersion::version)
+                                            .orElse(0)
+                                            .intValue(),
+                                    held.isEmpty() ? "no standby" : held));
         }
     }
 
@@ -161,7 +174,8 @@ final class UpgradeCommand extends CtlCommand {
         if (key.isUnderWay()) {
             return "The " + key.kind().description() + " is running.";
         } else if (key.stage() == Stage.ABORTED) {
-            sentences.add("The last " + key.kind().description() + " was aborted: " + key.text(Field.REASON) + ".");
+            sentences.add("The last " + key.kind().description() + " was aborted: "
+                    + key.progress().reason() + ".");
         }
         sentences.add(key.generation()
                 .map(now -> "The cluster runs PostgreSQL " + now.version() + ".")
@@ -169,7 +183,9 @@ final class UpgradeCommand extends CtlCommand {
         Optional<Hold> limits = Hold.of(key);
         if (limits.isPresent()) {
             sentences.add("%s keeps the former version %s."
-                    .formatted(key.text(Field.HELD), limits.get().describeEnd(Instant.now(), position)));
+                    .formatted(
+                            key.held().map(String::valueOf).orElse(""),
+                            limits.get().describeEnd(Instant.now(), position)));
             sentences.add("Run 'regentctl upgrade --finish' when your applications work, or else '--back'.");
         } else if (key.stage() == Stage.DONE && key.kind() != Kind.RESTORE) {
             sentences.add(
@@ -268,10 +284,12 @@ final class UpgradeCommand extends CtlCommand {
     }
 
     private void finish(GenerationDialog dialog, GenerationKey key) throws CtlException {
-        String held = key.text(Field.HELD);
+        String held = key.held().map(String::valueOf).orElse("");
         if (!held.isEmpty()) {
             confirm("After this there is no way back to the former version. Continue?");
-            dialog.askAny("finish", Map.of("generation", key.text(Field.GENERATION)));
+            dialog.askAny(
+                    "finish",
+                    Map.of("generation", key.generation().map(String::valueOf).orElse("")));
             terminal().println(held + " joins the cluster.");
             for (long polls = 0;
                     lastKnownState(name)
@@ -292,13 +310,18 @@ final class UpgradeCommand extends CtlCommand {
 
     private void back(GenerationDialog dialog, GenerationKey key, long position) throws CtlException {
         Member held = dialog.state()
-                .member(key.text(Field.HELD))
+                .member(key.held().map(String::valueOf).orElse(""))
                 .orElseThrow(() -> new CtlException(
-                        key.nodes(Field.HELD).isEmpty()
+                        key.held().isEmpty()
                                 ? "no standby keeps the former version, so there is no way back"
-                                : key.text(Field.HELD) + " has the former version, but is down: start it"));
+                                : key.held().map(String::valueOf).orElse("")
+                                        + " has the former version, but is down: start it"));
         Generation now = key.generation().orElseThrow();
-        Map<String, Object> request = Map.of("drain", !noDrain, "generation", key.text(Field.GENERATION));
+        Map<String, Object> request = Map.of(
+                "drain",
+                !noDrain,
+                "generation",
+                key.generation().map(String::valueOf).orElse(""));
         terminal().printError("Checking " + held.name());
         dialog.ask(held, "check-back", request);
         terminal()

@@ -10,6 +10,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Floors;
 import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKeyFormat;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.StatusView;
 import org.pgregent.core.model.SystemId;
@@ -21,7 +22,12 @@ import org.pgregent.dcs.spi.DcsException;
 /** Makes the DCS writes of a change of generation. Each fails if its key has changed since the HA cycle read it. */
 record GenerationWriter(Dcs dcs, ClusterLayout layout) {
     boolean write(GenerationKey next, ActionExecutor.Context c) throws DcsException {
-        return put(layout.generation(), c.cluster().generationKey(), next, layout.renderObject(next.fields()), c);
+        return put(
+                layout.generation(),
+                c.cluster().generationKey(),
+                next,
+                layout.renderObject(GenerationKeyFormat.write(next)),
+                c);
     }
 
     /** The floors of all earlier timelines count as accepted losses, which also supersedes those that the nodes have saved. */

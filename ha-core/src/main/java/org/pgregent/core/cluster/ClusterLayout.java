@@ -19,6 +19,7 @@ import org.pgregent.core.model.Evidence;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKeyFormat;
 import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
@@ -140,9 +141,7 @@ public final class ClusterLayout {
                         ? previous.history()
                         : snapshot.get(history()).map(e -> new Versioned<>(parseHistory(e.text()), version(e))),
                 snapshot.get(drain()).map(e -> new Versioned<>(parseDrain(e.text()), version(e))),
-                snapshot.get(generation())
-                        .map(e -> new Versioned<>(
-                                GenerationKey.of(Json.object(e.text()).orElse(Map.of())), version(e))),
+                snapshot.get(generation()).map(e -> new Versioned<>(generationKey(e.text()), version(e))),
                 snapshot.get(removed())
                         .filter(e -> e.text().matches("[0-9]{1,18}"))
                         .map(e -> Evidence.ofRemoval(Long.parseLong(e.text())))
@@ -339,5 +338,14 @@ public final class ClusterLayout {
 
     public byte[] renderText(String text) {
         return text.getBytes(StandardCharsets.UTF_8);
+    }
+
+    private static GenerationKey generationKey(String text) {
+        if (text.isBlank()) {
+            return GenerationKey.NONE;
+        }
+        return Json.object(text)
+                .map(GenerationKeyFormat::read)
+                .orElseGet(() -> GenerationKey.unreadable("it is not a JSON object"));
     }
 }

@@ -60,7 +60,7 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
         GenerationKey change = s.cluster().change();
         // An upgrade can take longer than any other stop, and so can the start that follows its abort.
         boolean replacesData = change.isUnderWay() && change.stage() != GenerationKey.Stage.PREPARING;
-        Duration extension = replacesData ? change.pause() : known.extension();
+        Duration extension = replacesData ? change.request().pause() : known.extension();
         Duration limit =
                 key.value().timeout().plus(stopped ? HOLD_MAX : STOP_GRACE).plus(extension);
         // Patroni does not delete the key, and without the DCS this node would not learn that it was deleted.

@@ -1,6 +1,7 @@
 package org.pgregent.core.generation;
 
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
@@ -9,9 +10,12 @@ import java.util.stream.Collectors;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationKey.HeldStandby;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest.Kind;
+import org.pgregent.core.model.GenerationRequest.StandbyToHold;
+import org.pgregent.core.model.GenerationRequest.ToCopy;
+import org.pgregent.core.model.GenerationRequest.ToHeldData;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
@@ -35,8 +39,21 @@ public record GenerationPlanner(Situation s) {
         return s.now().since(s.memory().generation().sinceNanos()).compareTo(limit) < 0;
     }
 
-    public boolean iAm(Field role) {
-        return key().names(role, s.me());
+    public boolean iAmSource() {
+        return key().request().isSource(s.me());
+    }
+
+    /** Returns why this agent cannot know which data may run. */
+    public Optional<String> unreadableRecord() {
+        if (key().stage() == Stage.UNKNOWN) {
+            return Optional.of("the DCS key /regent_generation cannot be read: "
+                    + key().progress().reason());
+        }
+        return s.node()
+                .generation()
+                .work()
+                .filter(work -> work.step() == Step.UNKNOWN)
+                .map(work -> "this node's record of a restore or an upgrade cannot be read: " + work.text());
     }
 
     /** Returns a member's work for the requested change. */
@@ -49,41 +66,41 @@ public record GenerationPlanner(Situation s) {
 
     /** Returns the new data, once the source has completed it. */
     public Optional<Generation> newData() {
-        return key().kind() == Kind.BACK
-                ? Generation.parse(key().text(Field.RETURN_TO))
-                : key().nodes(Field.SOURCE).stream()
-                        .findFirst()
-                        .flatMap(this::workOf)
-                        .flatMap(Work::data);
+        if (key().request().target() instanceof ToHeldData back) {
+            return Optional.of(back.generation());
+        }
+        return key().request().source().flatMap(this::workOf).flatMap(Work::data);
     }
 
     public boolean allPrepared() {
         return key().kind() == Kind.BACK
-                || key().nodes(Field.MEMBERS).stream().allMatch(name -> workOf(name)
+                || key().request().members().stream().allMatch(name -> workOf(name)
                         .filter(work -> work.is(Step.PREPARE, State.DONE))
                         .isPresent());
     }
 
     /** Returns why a member will never have the new data. */
     private Optional<String> failureOf(NodeName name) {
-        return !name.equals(s.me()) && s.cluster().member(name).isEmpty()
-                ? Optional.of(name + " has left the cluster")
-                : workOf(name).filter(work -> work.state() == State.FAILED).map(work -> name + ": " + work.text());
+        if (!name.equals(s.me()) && s.cluster().member(name).isEmpty()) {
+            return Optional.of(name + " has left the cluster");
+        }
+        return workOf(name).filter(work -> work.state() == State.FAILED).map(work -> name + ": " + work.text());
     }
 
     private List<NodeName> holders() {
-        return key().kind() == Kind.BACK
-                ? key().nodes(Field.SOURCE)
-                : key().nodes(Field.MEMBERS).stream()
-                        .filter(name -> newData().isPresent()
-                                && workOf(name).flatMap(Work::data).equals(newData()))
-                        .toList();
+        if (key().kind() == Kind.BACK) {
+            return key().request().source().stream().toList();
+        }
+        return key().request().members().stream()
+                .filter(name -> newData().isPresent()
+                        && workOf(name).flatMap(Work::data).equals(newData()))
+                .toList();
     }
 
-    /** Whether strict mode would find no synchronous standby among these nodes, apart from those with the role. */
-    private boolean commitsWouldWait(List<NodeName> nodes, Field stopped, NodeName primary) {
+    /** Whether strict mode would find no synchronous standby among these nodes, apart from the stopped one. */
+    private boolean commitsWouldWait(List<NodeName> nodes, NodeName stopped, NodeName primary) {
         List<NodeName> running =
-                nodes.stream().filter(name -> !key().names(stopped, name)).toList();
+                nodes.stream().filter(name -> !name.equals(stopped)).toList();
         return s.settings().sync().strict() && synchronous(running, primary) == 0;
     }
 
@@ -101,27 +118,26 @@ public record GenerationPlanner(Situation s) {
     /** Returns why the undecided change must be aborted. Every node asks this before it uses its former data again. */
     public Optional<String> reasonToAbort() {
         GenerationKey key = key();
-        Optional<NodeName> lost = key.nodes(Field.COORDINATOR).stream()
-                .filter(name -> !s.cluster().isLeader(name))
-                .findFirst();
+        Optional<NodeName> lost = key.coordinator().filter(name -> !s.cluster().isLeader(name));
         if (lost.isPresent()) {
             return Optional.of(lost.get() + " is no longer the leader");
         } else if (s.paused() || s.inStandbyCluster()) {
             return Optional.of("the cluster is paused, or is a standby cluster");
         } else if (s.node().generation().id() >= key.change()) {
             return Optional.of("the DCS has returned to an earlier state");
-        } else if (s.node().shutdownRequested() && (iAm(Field.SOURCE) || s.iLead())) {
+        } else if (s.node().shutdownRequested() && (iAmSource() || s.iLead())) {
             return Optional.of("the agent of " + s.me() + " is shutting down");
         } else if (!s.cluster().members().stream().allMatch(MemberView::runsPgregent)) {
             return Optional.of("a member runs Patroni");
-        } else if (key.kind() == Kind.RESTORE
-                && key.number(Field.TIMELINE) <= s.memory().dcs().highestTimeline() + 1) {
+        } else if (key.request().target() instanceof ToCopy copy
+                && copy.timeline() <= s.memory().dcs().highestTimeline() + 1) {
             return Optional.of("there has been a promotion since the request");
-        } else if (key.kind() == Kind.BACK && iAm(Field.SOURCE) && !s.hasData()) {
+        } else if (key.kind() == Kind.BACK && iAmSource() && !s.hasData()) {
             return Optional.of(s.me() + " has lost the former data");
-        } else if (key.stage() == Stage.CONVERTING && !isYoungerThan(key.pause())) {
-            return Optional.of(
-                    "the new data was not complete after " + key.pause().toSeconds() + " s");
+        } else if (key.stage() == Stage.CONVERTING
+                && !isYoungerThan(key.request().pause())) {
+            return Optional.of("the new data was not complete after "
+                    + key.request().pause().toSeconds() + " s");
         }
         return brokenPromise();
     }
@@ -129,11 +145,12 @@ public record GenerationPlanner(Situation s) {
     /** The change is carried out as the operator has confirmed it, or not at all, because an abort loses nothing. */
     private Optional<String> brokenPromise() {
         GenerationKey key = key();
-        List<NodeName> members = key.nodes(Field.MEMBERS);
-        NodeName primary = key.nodes(Field.COORDINATOR).stream().findFirst().orElse(s.me());
-        boolean holdsAStandby = !key.nodes(Field.HOLD).isEmpty();
-        boolean mustBeAbleToLead = key.kind() == Kind.BACK ? iAm(Field.SOURCE) : iAm(Field.HOLD);
-        if (holdsAStandby && commitsWouldWait(members, Field.HOLD, primary)) {
+        List<NodeName> members = key.request().members();
+        NodeName primary = key.coordinator().orElse(s.me());
+        Optional<StandbyToHold> hold = key.request().hold();
+        boolean mustBeAbleToLead =
+                key.kind() == Kind.BACK ? iAmSource() : key().request().holds(s.me());
+        if (hold.isPresent() && commitsWouldWait(members, hold.get().name(), primary)) {
             return Optional.of("with synchronous_mode_strict, commits would wait for the held standby");
         } else if (key.kind() == Kind.BACK && s.settings().sync().strict()) {
             return Optional.of("with synchronous_mode_strict, commits would wait until a standby is cloned");
@@ -150,40 +167,40 @@ public record GenerationPlanner(Situation s) {
         // Without a leader, the source commits when an election could. Whoever acquires the key later finds this stage,
         // and stays stopped.
         boolean leaderless = s.nobodyLeads()
-                && iAm(Field.SOURCE)
+                && iAmSource()
                 && FormerPrimary.checkDcsDataLoss(s).isEmpty()
                 && s.node().failsafe().acceptances().isEmpty()
                 && s.cluster().failsafeAdmits(s.me());
-        boolean stopped = (s.iLead() || leaderless)
-                && s.postgres().isStopped()
+        boolean mayCommit = s.iLead() || leaderless;
+        boolean allStopped = s.postgres().isStopped()
                 && !s.busy()
-                && s.cluster().members().stream()
-                        .filter(member -> member.reportsPrimary()
-                                || member.mayBecomePrimary()
-                                || key.kind() == Kind.BACK && member.hasData())
-                        .allMatch(MemberView::reportsDown);
-        if (!stopped || !holders.containsAll(key.nodes(Field.MEMBERS))) {
+                && s.cluster().members().stream().filter(this::mustBeStopped).allMatch(MemberView::reportsDown);
+        if (!mayCommit || !allStopped || !holders.containsAll(key.request().members())) {
             return Optional.empty();
         }
-        List<NodeName> held = key.nodes(Field.HOLD);
-        return newData().map(data -> key.with(Field.STAGE, Stage.COMMITTED)
-                .with(Field.GENERATION, data)
-                .with(Field.HOLDERS, holders)
-                .with(Field.HELD, held)
-                .with(
-                        Field.HELD_UNTIL_LSN,
-                        held.isEmpty() ? "" : data.start().position().bytes() + key.number(Field.HOLD_BYTES))
-                .with(
-                        Field.HELD_UNTIL,
-                        held.isEmpty() ? "" : s.now().wall().getEpochSecond() + key.number(Field.HOLD_SECONDS)));
+        return newData().map(data -> key.with(new GenerationKey.Current(Optional.of(data), holders, heldFrom(data)))
+                .entering(Stage.COMMITTED));
+    }
+
+    private boolean mustBeStopped(MemberView member) {
+        boolean hasDiscardedData = key().kind() == Kind.BACK && member.hasData();
+        return member.reportsPrimary() || member.mayBecomePrimary() || hasDiscardedData;
+    }
+
+    private Optional<HeldStandby> heldFrom(Generation data) {
+        Instant now = Instant.ofEpochSecond(s.now().wall().getEpochSecond());
+        long start = data.start().position().bytes();
+        return key().request()
+                .hold()
+                .map(hold -> new HeldStandby(hold.name(), now.plus(hold.maxTime()), new Lsn(start + hold.maxBytes())));
     }
 
     /** Returns the other members that start the new data at once. */
     public List<MemberView> firstStandbys() {
         return s.cluster().members().stream()
                 .filter(member -> !member.name().equals(s.me())
-                        && key().names(Field.HOLDERS, member.name())
-                        && !key().names(Field.HELD, member.name())
+                        && key().isHolder(member.name())
+                        && !key().isHeld(member.name())
                         && !member.tags().noStream()
                         && member.tags().replicateFrom().isEmpty())
                 .toList();
@@ -192,15 +209,17 @@ public record GenerationPlanner(Situation s) {
     /** Returns the first /sync key of the new generation. All holders have the same WAL, so any of them may be in it. */
     public Optional<SyncView> firstSync() {
         SyncSettings settings = s.settings().sync();
+        if (!settings.isOn()) {
+            return Optional.empty();
+        }
         TreeSet<String> voters = firstStandbys().stream()
                 .filter(member -> !member.tags().noSync() && s.cluster().failsafeAdmits(member.name()))
                 .sorted(Comparator.comparing(member -> member.tags().noFailover()))
                 .limit(settings.isQuorum() && settings.nodeCount() > 0 ? Long.MAX_VALUE : settings.nodeCount())
                 .map(member -> member.name().value())
                 .collect(Collectors.toCollection(TreeSet::new));
-        return Optional.of(new SyncView(
-                        Optional.of(s.me().value()), Math.max(0, voters.size() - settings.nodeCount()), voters))
-                .filter(any -> settings.isOn());
+        return Optional.of(
+                new SyncView(Optional.of(s.me().value()), Math.max(0, voters.size() - settings.nodeCount()), voters));
     }
 
     /** Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that standby. */
@@ -212,7 +231,8 @@ public record GenerationPlanner(Situation s) {
         List<NodeName> present =
                 s.cluster().members().stream().map(MemberView::name).toList();
         Lsn position = s.postgres().wal().position().orElse(Lsn.ZERO);
-        return hold.get().hasReachedALimit(s.now().wall(), position) || commitsWouldWait(present, Field.HELD, s.me());
+        return hold.get().hasReachedALimit(s.now().wall(), position)
+                || commitsWouldWait(present, key().held().orElseThrow(), s.me());
     }
 
     public long clustersId() {
@@ -227,53 +247,57 @@ public record GenerationPlanner(Situation s) {
                 .filter(work -> work.data().isPresent()
                         && (work.step() == Step.HOLD
                                 ? work.change() >= clustersId()
-                                : work.change() == clustersId() && iAm(Field.HOLDERS)))
+                                : work.change() == clustersId() && key().isHolder(s.me())))
                 .isPresent();
     }
 
     /** Whether the data directory is of an earlier generation of this cluster. Such data never runs again. */
     public boolean isOutdated() {
-        return awaitsInstallation()
-                || s.hasData()
-                        && s.node().generation().id() < clustersId()
-                        && s.node()
-                                .runningTask()
-                                .filter(task -> task.kind().acceptsNoClients())
-                                .isEmpty()
-                        && s.postgres()
-                                .control()
-                                .filter(control ->
-                                        !s.cluster().generation().orElseThrow().contains(control))
-                                .filter(control -> !s.systemIdMismatch()
-                                        || s.postgres()
-                                                .systemId()
-                                                .equals(s.node().membership().here())
-                                        || s.node().generation().own().isPresent())
-                                .isPresent();
+        if (awaitsInstallation()) {
+            return true;
+        }
+        boolean recordsAnEarlierOne = s.hasData() && s.node().generation().id() < clustersId();
+        boolean isBeingFilled = s.node()
+                .runningTask()
+                .filter(task -> task.kind().acceptsNoClients())
+                .isPresent();
+        if (!recordsAnEarlierOne || isBeingFilled || s.postgres().control().isEmpty()) {
+            return false;
+        }
+        boolean isOfThisCluster = !s.systemIdMismatch()
+                || s.postgres().systemId().equals(s.node().membership().here())
+                || s.node().generation().own().isPresent();
+        return isOfThisCluster
+                && !s.cluster()
+                        .generation()
+                        .orElseThrow()
+                        .contains(s.postgres().control().get());
     }
 
     /** Whether no other rule may judge or change the data directory. */
     public boolean ownsDataDirectory() {
         return key().stage() == Stage.CONVERTING
                 || key().stage() == Stage.COMMITTED
+                || key().stage() == Stage.UNKNOWN
                 || isOutdated()
                 || s.node().generation().work().filter(Work::usesDataDirectory).isPresent();
     }
 
     /** Returns a member with later data than this node's, which a DCS that has lost its data cannot tell of. */
     public Optional<NodeName> laterMember() {
+        if (!s.cluster().mayHaveLostData() || s.postgres().control().isEmpty()) {
+            return Optional.empty();
+        }
         return s.cluster().members().stream()
-                .filter(member -> s.cluster().mayHaveLostData()
-                        && member.generation()
-                                .flatMap(GenerationView::own)
-                                .filter(later ->
-                                        later.id() > s.node().generation().id()
-                                                && s.postgres()
-                                                        .control()
-                                                        .filter(control -> !later.contains(control))
-                                                        .isPresent())
-                                .isPresent())
+                .filter(this::hasLaterData)
                 .map(MemberView::name)
                 .findFirst();
+    }
+
+    private boolean hasLaterData(MemberView member) {
+        Optional<Generation> other = member.generation().flatMap(GenerationView::own);
+        return other.isPresent()
+                && other.get().id() > s.node().generation().id()
+                && !other.get().contains(s.postgres().control().orElseThrow());
     }
 }

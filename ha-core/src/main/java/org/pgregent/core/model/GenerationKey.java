@@ -1,85 +1,21 @@
 package org.pgregent.core.model;
 
-import java.time.Duration;
 import java.time.Instant;
-import java.util.Collections;
-import java.util.EnumSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.SortedMap;
-import java.util.TreeMap;
-import java.util.regex.Pattern;
-import java.util.stream.Collectors;
-import java.util.stream.Stream;
+import org.pgregent.core.model.GenerationRequest.Kind;
 
-/** The /regent_generation key: the cluster's {@link Generation}, and the last request for another one. All values are strings. */
-public record GenerationKey(SortedMap<String, String> fields) {
-    public static final GenerationKey NONE = new GenerationKey(new TreeMap<>());
-
-    public enum Field {
-        GENERATION,
-        /** The nodes that had the generation's data at its commit. */
-        HOLDERS,
-        /** The holder that keeps its former data, as a way back. */
-        HELD,
-        /** The bytes of WAL per second that were predicted for the time of the hold. */
-        HELD_WAL_RATE,
-        /** The LSN, as a number, and the time, in seconds since 1970, at which the held standby joins by itself. */
-        HELD_UNTIL_LSN,
-        HELD_UNTIL,
-
-        /** The ID that the requested generation gets. The next request replaces this field and all below. */
-        CHANGE,
-        KIND,
-        STAGE,
-        /** The leader that stops the primary. Empty if there was no primary at the time of the request. */
-        COORDINATOR,
-        /** The node that produces the new data, which the other members fetch. */
-        SOURCE,
-        /** The nodes that must all have the new data. The operator knows that any other will be cloned. */
-        MEMBERS,
-        /** For how long the database may be down before the change is aborted. */
-        PAUSE_SECONDS,
-        NO_DRAIN,
-        VERSION,
-        /** The timeline that a restored copy must begin. */
-        TIMELINE,
-        /** The standby to hold, and for how much WAL and time. */
-        HOLD,
-        HOLD_BYTES,
-        HOLD_SECONDS,
-        /** The logical slots whose loss the operator has accepted. */
-        LOST_SLOTS,
-        /** The operator accepts that the code of ordinary users runs as a superuser. */
-        TRUST_SCHEMA,
-        /** The primary's shutdown checkpoint. */
-        CHECKPOINT,
-        /** The generation that the held standby's data becomes. */
-        RETURN_TO,
-        REASON;
-
-        private String key() {
-            return name().toLowerCase(Locale.ROOT);
-        }
-    }
-
-    public enum Kind {
-        RESTORE("restore"),
-        UPGRADE("upgrade"),
-        BACK("return to the former version");
-
-        private final String description;
-
-        Kind(String description) {
-            this.description = description;
-        }
-
-        public String description() {
-            return description;
-        }
-    }
+/**
+ * The /regent_generation key: the cluster's {@link Generation}, and the last request for another one. {@link
+ * GenerationKeyFormat} reads and writes it.
+ *
+ * @param unknownFields those of a later version, which every write keeps
+ */
+public record GenerationKey(
+        Current current, GenerationRequest request, Progress progress, Map<String, Object> unknownFields) {
+    public static final GenerationKey NONE = new GenerationKey(
+            Current.FIRST, GenerationRequest.NONE, Progress.at(Stage.DONE, Optional.empty()), Map.of());
 
     public enum Stage {
         /** The members do what they can while clients work. The coordinator then stops the primary. */
@@ -92,90 +28,89 @@ public record GenerationKey(SortedMap<String, String> fields) {
         /** The primary runs, and clients are held until the standbys stream. */
         JOINING,
         DONE,
-        ABORTED
+        ABORTED,
+        /** This version cannot read the key. Its agents start and delete nothing, and go on fencing. */
+        UNKNOWN
     }
 
-    public GenerationKey {
-        fields = Collections.unmodifiableSortedMap(new TreeMap<>(fields));
+    /**
+     * The data that the cluster has now.
+     *
+     * @param holders the nodes that had that data at its commit
+     */
+    public record Current(Optional<Generation> generation, List<NodeName> holders, Optional<HeldStandby> held) {
+        static final Current FIRST = new Current(Optional.empty(), List.of(), Optional.empty());
     }
 
-    public static GenerationKey of(Map<?, ?> json) {
-        SortedMap<String, String> fields = new TreeMap<>();
-        json.forEach((name, value) -> fields.put(String.valueOf(name), String.valueOf(value)));
-        return new GenerationKey(fields);
-    }
+    /** The holder that keeps its old data as a way back, until the time or the primary's WAL reaches a limit. */
+    public record HeldStandby(NodeName name, Instant until, Lsn untilPosition) {}
 
-    /** Returns an empty string if the field is missing. */
-    public String text(Field field) {
-        return fields.getOrDefault(field.key(), "");
-    }
-
-    /** Returns zero if the field is missing. */
-    public long number(Field field) {
-        return text(field).matches("\\d{1,18}") ? Long.parseLong(text(field)) : 0;
-    }
-
-    public List<String> list(Field field) {
-        return List.of(text(field).split("/"));
-    }
-
-    public List<NodeName> nodes(Field field) {
-        return list(field).stream().filter(NodeName::isValid).map(NodeName::new).toList();
-    }
-
-    public boolean names(Field field, NodeName node) {
-        return nodes(field).contains(node);
-    }
-
-    /** An empty value removes the field. A list is joined by slashes, which no name of a node contains. */
-    public GenerationKey with(Field field, Object value) {
-        String text = value instanceof List<?> list
-                ? list.stream().map(String::valueOf).collect(Collectors.joining("/"))
-                : value.toString();
-        SortedMap<String, String> next = new TreeMap<>(fields);
-        next.compute(field.key(), (same, old) -> text.isEmpty() ? null : text);
-        return new GenerationKey(next);
-    }
-
-    /** Returns this key with a new request in place of the last one. */
-    public GenerationKey requesting(Kind kind, Instant now) {
-        GenerationKey next = NONE;
-        for (Field field : EnumSet.range(Field.GENERATION, Field.HELD_UNTIL)) {
-            next = next.with(field, text(field));
+    /**
+     * How far the request has got.
+     *
+     * @param coordinator the leader that stops the primary; empty if there was no primary at the time of the request
+     * @param checkpoint the last record of that primary, if it was shut down cleanly
+     * @param reason why the change was aborted, or why the key cannot be read
+     * @param canceled whether an operator has aborted it
+     */
+    public record Progress(
+            Stage stage,
+            Optional<NodeName> coordinator,
+            Optional<Checkpoint> checkpoint,
+            String reason,
+            boolean canceled) {
+        static Progress at(Stage stage, Optional<NodeName> coordinator) {
+            return new Progress(stage, coordinator, Optional.empty(), "", false);
         }
-        long last = Math.max(change(), generation().map(Generation::id).orElse(0L));
-        return next.with(Field.CHANGE, Math.max(last + 1, now.toEpochMilli()))
-                .with(Field.KIND, kind)
-                .with(Field.STAGE, Stage.PREPARING);
     }
 
-    public GenerationKey aborted(String reason) {
-        return with(Field.STAGE, Stage.ABORTED).with(Field.REASON, reason);
+    /** The last checkpoint of a stopped server. */
+    public record Checkpoint(SystemId system, WalEnd at) {
+        public static Checkpoint of(PostgresView.Control control) {
+            return new Checkpoint(control.systemId(), new WalEnd(control.latestTimeline(), control.checkpoint()));
+        }
+
+        @Override
+        public String toString() {
+            return at.position() + " on timeline " + at.timeline() + " of system " + system;
+        }
+    }
+
+    public static GenerationKey unreadable(String why) {
+        return NONE.ended(Stage.UNKNOWN, why, false);
     }
 
     public Optional<Generation> generation() {
-        return Optional.ofNullable(fields.get(Field.GENERATION.key())).flatMap(Generation::parse);
+        return current.generation();
     }
 
+    public boolean isHolder(NodeName node) {
+        return current.holders().contains(node);
+    }
+
+    public Optional<NodeName> held() {
+        return current.held().map(HeldStandby::name);
+    }
+
+    public boolean isHeld(NodeName node) {
+        return held().equals(Optional.of(node));
+    }
+
+    /** Returns the ID that the requested generation gets, or zero if there has been no request. */
     public long change() {
-        return number(Field.CHANGE);
+        return request.id();
     }
 
     public Kind kind() {
-        return constant(Field.KIND, Kind.values(), Kind.RESTORE);
+        return request.target().kind();
     }
 
     public Stage stage() {
-        return constant(Field.STAGE, Stage.values(), Stage.DONE);
+        return progress.stage();
     }
 
-    private <T extends Enum<T>> T constant(Field field, T[] all, T fallback) {
-        return fields.isEmpty()
-                ? fallback
-                : Stream.of(all)
-                        .filter(each -> each.name().equals(text(field)))
-                        .findFirst()
-                        .orElse(fallback);
+    public Optional<NodeName> coordinator() {
+        return progress.coordinator();
     }
 
     /** Whether the change is neither committed nor aborted. */
@@ -183,41 +118,71 @@ public record GenerationKey(SortedMap<String, String> fields) {
         return stage() == Stage.PREPARING || stage() == Stage.CONVERTING;
     }
 
+    /** This is also true of a key that cannot be read. */
     public boolean isUnderWay() {
         return stage() != Stage.DONE && stage() != Stage.ABORTED;
-    }
-
-    public Duration pause() {
-        return Duration.ofSeconds(
-                Math.min(number(Field.PAUSE_SECONDS), Duration.ofDays(1).toSeconds()));
-    }
-
-    @Override
-    public String toString() {
-        return fields.toString();
-    }
-
-    /** Returns the value of {@link Field#CHECKPOINT} for a stopped server. */
-    public static String checkpointOf(PostgresView.Control control) {
-        return control.checkpoint() + " on timeline " + control.latestTimeline() + " of system " + control.systemId();
-    }
-
-    public Lsn checkpoint() {
-        String lsn = text(Field.CHECKPOINT).split(" ", 2)[0];
-        return lsn.matches("\\p{XDigit}{1,8}/\\p{XDigit}{1,8}") ? Lsn.parse(lsn) : Lsn.ZERO;
-    }
-
-    /** Returns the last record of the replaced primary, if that was shut down cleanly. */
-    public Optional<WalEnd> shutdownCheckpoint() {
-        return Pattern.compile(" on timeline ([1-9]\\d{0,8}) ")
-                .matcher(text(Field.CHECKPOINT))
-                .results()
-                .findFirst()
-                .map(found -> new WalEnd(new Timeline(Long.parseLong(found.group(1))), checkpoint()));
     }
 
     /** Whether the servers of a committed generation are starting, for which clients still wait. */
     public boolean isStarting() {
         return stage() == Stage.STARTING || stage() == Stage.JOINING;
+    }
+
+    /** Returns the ID for the next request. */
+    public long nextId(Instant now) {
+        long last = Math.max(change(), generation().map(Generation::id).orElse(0L));
+        return Math.max(last + 1, now.toEpochMilli());
+    }
+
+    /** Returns this key with a new request in place of the last one. */
+    public GenerationKey requesting(GenerationRequest next, Optional<NodeName> coordinator) {
+        return new GenerationKey(current, next, Progress.at(Stage.PREPARING, coordinator), unknownFields);
+    }
+
+    public GenerationKey coordinatedBy(NodeName leader) {
+        return with(new Progress(stage(), Optional.of(leader), progress.checkpoint(), "", false));
+    }
+
+    public GenerationKey stoppedAt(Optional<Checkpoint> checkpoint) {
+        return with(new Progress(stage(), coordinator(), checkpoint, "", false));
+    }
+
+    public GenerationKey entering(Stage next) {
+        return with(new Progress(next, coordinator(), progress.checkpoint(), "", false));
+    }
+
+    public GenerationKey aborted(String reason) {
+        return ended(Stage.ABORTED, reason, false);
+    }
+
+    public GenerationKey canceled() {
+        return ended(Stage.ABORTED, "an operator has canceled it", true);
+    }
+
+    public GenerationKey withoutHeldStandby() {
+        return with(new Current(generation(), current.holders(), Optional.empty()));
+    }
+
+    /** Returns a key with only this generation, for a DCS that has lost it. */
+    public GenerationKey recording(Generation generation) {
+        Current known = new Current(Optional.of(generation), List.of(), Optional.empty());
+        return new GenerationKey(known, NONE.request, NONE.progress, unknownFields);
+    }
+
+    public GenerationKey with(Current next) {
+        return new GenerationKey(next, request, progress, unknownFields);
+    }
+
+    private GenerationKey with(Progress next) {
+        return new GenerationKey(current, request, next, unknownFields);
+    }
+
+    private GenerationKey ended(Stage last, String reason, boolean canceled) {
+        return with(new Progress(last, coordinator(), progress.checkpoint(), reason, canceled));
+    }
+
+    @Override
+    public String toString() {
+        return GenerationKeyFormat.write(this).toString();
     }
 }

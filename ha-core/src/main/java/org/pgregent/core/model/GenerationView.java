@@ -3,7 +3,6 @@ package org.pgregent.core.model;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
-import java.util.stream.Stream;
 
 /**
  * A node's part in the cluster's generations. It is also published in the member key.
@@ -12,6 +11,7 @@ import java.util.stream.Stream;
  */
 public record GenerationView(Optional<Generation> own, Optional<Work> work) {
     public static final String FIELD = "regent_generation";
+    private static final int FORMAT = 1;
     public static final GenerationView NONE = new GenerationView(Optional.empty(), Optional.empty());
 
     public enum Step {
@@ -28,7 +28,9 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
         /** Records the cluster's generation in a data directory that belongs to it. */
         RECORD,
         /** Removes the new data. */
-        UNDO;
+        UNDO,
+        /** This version cannot read the record of the step. The node starts and deletes nothing. */
+        UNKNOWN;
 
         /** Whether nothing is left of the work after this step has succeeded. */
         public boolean isLast() {
@@ -52,6 +54,10 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
      */
     public record Work(
             long change, Step step, State state, Optional<Generation> data, boolean usesDataDirectory, String text) {
+        public static Work unreadable(String why) {
+            return new Work(0, Step.UNKNOWN, State.FAILED, Optional.empty(), true, why);
+        }
+
         public boolean is(Step which, State how) {
             return step == which && state == how;
         }
@@ -69,6 +75,8 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
         Map<String, String> fields =
                 new TreeMap<>(Map.of("own", own.map(Generation::toString).orElse("first")));
         work.ifPresent(known -> fields.putAll(Map.of(
+                TextFields.FORMAT,
+                Integer.toString(FORMAT),
                 "change",
                 Long.toString(known.change()),
                 "step",
@@ -84,24 +92,25 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
         return fields;
     }
 
-    /** Parses {@link #fields}, and leaves out whatever is invalid. */
+    /** Parses {@link #fields}. The work has the step {@link Step#UNKNOWN} if any of its values is not understood. */
     public static GenerationView of(Map<?, ?> fields) {
-        String change = String.valueOf(fields.get("change"));
-        State state = Stream.of(State.values())
-                .filter(each -> each.name().equals(fields.get("state")))
-                .findFirst()
-                .orElse(State.FAILED);
-        return new GenerationView(
-                Generation.parse(String.valueOf(fields.get("own"))),
-                Stream.of(Step.values())
-                        .filter(step -> step.name().equals(fields.get("step")) && change.matches("\\d{1,18}"))
-                        .findFirst()
-                        .map(step -> new Work(
-                                Long.parseLong(change),
-                                step,
-                                state,
-                                Generation.parse(String.valueOf(fields.get("data"))),
-                                "true".equals(fields.get("uses_data_directory")),
-                                String.valueOf(fields.get("text")))));
+        Optional<Generation> own = Generation.parse(String.valueOf(fields.get("own")));
+        try {
+            return new GenerationView(own, readWork(new TextFields(fields)));
+        } catch (IllegalArgumentException e) {
+            return new GenerationView(own, Optional.of(Work.unreadable(String.valueOf(e.getMessage()))));
+        }
+    }
+
+    private static Optional<Work> readWork(TextFields in) {
+        in.requireFormat(FORMAT);
+        return in.take("step", Step::valueOf)
+                .map(step -> new Work(
+                        in.require("change", Long::valueOf),
+                        step,
+                        in.require("state", State::valueOf),
+                        in.take("data", text -> Generation.parse(text).orElseThrow()),
+                        in.takeFlag("uses_data_directory"),
+                        in.take("text", String::valueOf).orElse("")));
     }
 }

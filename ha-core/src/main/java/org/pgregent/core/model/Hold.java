@@ -4,7 +4,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.Optional;
-import org.pgregent.core.model.GenerationKey.Field;
 
 /**
  * The limits within which a standby keeps the old version after an upgrade, as a way back.
@@ -19,17 +18,21 @@ public record Hold(Instant since, Instant until, Lsn start, long maxBytes, long 
 
     /** Returns empty if no standby is held. */
     public static Optional<Hold> of(GenerationKey key) {
-        if (key.nodes(Field.HELD).isEmpty()) {
+        if (key.held().isEmpty() || key.generation().isEmpty()) {
             return Optional.empty();
         }
-        return key.generation()
-                .map(generation -> new Hold(
-                        Instant.ofEpochMilli(generation.id()),
-                        Instant.ofEpochSecond(key.number(Field.HELD_UNTIL)),
-                        generation.start().position(),
-                        key.number(Field.HELD_UNTIL_LSN)
-                                - generation.start().position().bytes(),
-                        key.number(Field.HELD_WAL_RATE)));
+        GenerationKey.HeldStandby held = key.current().held().orElseThrow();
+        Generation generation = key.generation().get();
+        Lsn start = generation.start().position();
+        return Optional.of(new Hold(
+                Instant.ofEpochMilli(generation.id()),
+                held.until(),
+                start,
+                held.untilPosition().bytes() - start.bytes(),
+                key.request()
+                        .hold()
+                        .map(GenerationRequest.StandbyToHold::predictedRate)
+                        .orElse(0L)));
     }
 
     public boolean hasReachedALimit(Instant now, Lsn position) {

@@ -9,9 +9,8 @@ import org.pgregent.core.decide.Situation;
 import org.pgregent.core.generation.GenerationPlanner;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
@@ -38,10 +37,12 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> decide() {
-        Optional<Decision> first = (key.isUndecided() && s.cluster().reachable()
-                        ? plan.reasonToAbort().flatMap(this::abort)
-                        : Optional.<Decision>empty())
-                .or(() -> s.node().generation().work().flatMap(this::settle));
+        Optional<String> unreadable = plan.unreadableRecord();
+        if (unreadable.isPresent()) {
+            return standStill(unreadable.get());
+        }
+        Optional<Decision> first =
+                abortIfNeeded().or(() -> s.node().generation().work().flatMap(this::settle));
         if (first.isPresent()) {
             return first;
         } else if (s.node().shutdownRequested()) {
@@ -55,14 +56,38 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
             case COMMITTED -> retireData().or(this::resetKeys);
             case STARTING, JOINING -> retireData().or(this::start);
             case DONE, ABORTED -> retireData().or(this::takeBack).or(this::keepRecords);
+            case UNKNOWN -> throw new IllegalStateException("an unreadable key has been handled above");
         };
+    }
+
+    /**
+     * Keeps all later rules from starting, promoting or deleting anything. Fencing comes before this rule. A running primary keeps
+     * serving, and still replaces a synchronous standby that is lost.
+     */
+    private Optional<Decision> standStill(String why) {
+        if (s.node().shutdownRequested()) {
+            return Optional.empty();
+        }
+        if (s.iLead() && s.cluster().reachable() && !s.node().mayBeWritable()) {
+            return release(why);
+        }
+        Optional<Decision> synchronous = SyncLeader.mayRun(s) ? SyncLeader.manage(s) : Optional.empty();
+        return synchronous.or(() -> s.waitBecause("starting and deleting nothing, because " + why)
+                .map(wait -> wait.withRemedy(Remedies.UNREADABLE_GENERATION)));
+    }
+
+    private Optional<Decision> abortIfNeeded() {
+        if (!key.isUndecided() || !s.cluster().reachable()) {
+            return Optional.empty();
+        }
+        return plan.reasonToAbort().flatMap(this::abort);
     }
 
     /** Completes a move of the data directory, and undoes the work for a change that was not committed. */
     private Optional<Decision> settle(Work work) {
-        boolean wanted = work.change() == key.change() && key.isUndecided()
-                || plan.awaitsInstallation()
-                || !s.cluster().reachable();
+        boolean mayBeCommitted = work.change() == key.change() && key.isUndecided();
+        boolean wanted =
+                mayBeCommitted || plan.awaitsInstallation() || !s.cluster().reachable();
         boolean failed = work.state() == State.FAILED;
         if (!work.step().isLast()) {
             return wanted ? Optional.empty() : run(Step.UNDO, work.change(), "removing the data that was prepared");
@@ -79,19 +104,23 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> prepare() {
-        boolean canBegin = key.kind() == Kind.UPGRADE
-                || key.kind() == Kind.RESTORE
-                        && (plan.iAm(Field.SOURCE) || plan.newData().isPresent());
-        if (canBegin && plan.iAm(Field.MEMBERS) && s.node().generation().work().isEmpty()) {
+        boolean canBegin =
+                switch (key.kind()) {
+                    case UPGRADE -> true;
+                    case RESTORE -> plan.iAmSource() || plan.newData().isPresent();
+                    case BACK -> false;
+                };
+        if (canBegin
+                && key.request().members().contains(s.me())
+                && s.node().generation().work().isEmpty()) {
             return run(Step.PREPARE, key.change(), "preparing the new data");
         } else if (!plan.allPrepared()) {
             return takeBack();
-        } else if (key.nodes(Field.COORDINATOR).isEmpty()) {
+        } else if (key.coordinator().isEmpty()) {
             if (s.iLead() && s.postgres().runsAsPrimary()) {
-                return write(
-                        key.with(Field.COORDINATOR, s.me()), "a primary is running now, whose clients must be drained");
+                return write(key.coordinatedBy(s.me()), "a primary is running now, whose clients must be drained");
             }
-            return plan.iAm(Field.SOURCE) && !s.leaderIsUp()
+            return plan.iAmSource() && !s.leaderIsUp()
                     ? enter(key, Stage.CONVERTING, "stopping all servers")
                     : Optional.empty();
         }
@@ -107,14 +136,15 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> stopPrimary() {
-        Optional<String> checkpoint = Successor.cleanShutdown(s).map(GenerationKey::checkpointOf);
+        Optional<GenerationKey.Checkpoint> checkpoint =
+                Successor.cleanShutdown(s).map(GenerationKey.Checkpoint::of);
         if (ownStop().filter(phase -> !phase.isBefore(Phase.STOP)).isEmpty()) {
             return StopSteps.advance(
                     s,
                     new StopSteps.Order(
                             Purpose.NEW_GENERATION,
                             key.kind().description(),
-                            key.text(Field.NO_DRAIN).isEmpty(),
+                            key.request().drain(),
                             s.memory(),
                             this::abort,
                             () -> s.start(
@@ -133,7 +163,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return key.kind() == Kind.UPGRADE
                         && (checkpoint.isEmpty() || !s.postgres().isStopped())
                 ? abort("the primary did not shut down cleanly")
-                : enter(key.with(Field.CHECKPOINT, checkpoint.orElse("")), Stage.CONVERTING, "the primary has stopped");
+                : enter(key.stoppedAt(checkpoint), Stage.CONVERTING, "the primary has stopped");
     }
 
     /** This always decides, so no other rule starts or promotes the former data while a commit may be on its way. */
@@ -143,20 +173,23 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                         .filter(work -> work.is(Step.PREPARE, State.DONE))
                         .isPresent();
         Optional<Lsn> replayed = s.postgres().wal().replayed();
-        boolean lacksCheckpoint = replayed.isPresent() && !replayed.get().isAfter(key.checkpoint());
+        Lsn checkpoint =
+                key.progress().checkpoint().map(last -> last.at().position()).orElse(Lsn.ZERO);
+        boolean lacksCheckpoint = replayed.isPresent() && !replayed.get().isAfter(checkpoint);
         if (upgrades && lacksCheckpoint) {
             return plan.isYoungerThan(PATIENCE)
                     ? await("replaying the primary's shutdown checkpoint")
                     : abort(s.me()
                             + " has not replayed the primary's last WAL: end any long query there, and try again");
         }
-        return stop().or(() ->
-                        upgrades && (plan.iAm(Field.SOURCE) || plan.newData().isPresent())
-                                ? run(Step.CONVERT, key.change(), "converting the data")
-                                : Optional.empty())
+        return stop().or(() -> upgrades && (plan.iAmSource() || plan.newData().isPresent())
+                        ? run(Step.CONVERT, key.change(), "converting the data")
+                        : Optional.empty())
                 .or(() -> plan.commit()
-                        .flatMap(next ->
-                                write(next, "committing, because the new data is on " + next.nodes(Field.HOLDERS))))
+                        .flatMap(next -> write(
+                                next,
+                                "committing, because the new data is on "
+                                        + next.current().holders())))
                 .or(() -> await("waiting for the commit"));
     }
 
@@ -168,7 +201,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     private Optional<Decision> replaceData() {
         Optional<Work> work = s.node().generation().work();
         if (plan.awaitsInstallation()
-                && !plan.iAm(Field.HELD)
+                && !key.isHeld(s.me())
                 && work.orElseThrow().change() == plan.clustersId()) {
             return run(Step.INSTALL, plan.clustersId(), "installing the new data");
         } else if (s.iLead()) {
@@ -188,7 +221,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     /** No server accepts writes in this stage, and all holders have the same data, so there is nothing to elect. */
     private Optional<Decision> resetKeys() {
         Optional<Generation> own = key.generation()
-                .filter(generation -> plan.iAm(Field.HOLDERS)
+                .filter(generation -> key.isHolder(s.me())
                         && s.postgres().control().filter(generation::contains).isPresent());
         if (!s.iLead()) {
             return own.flatMap(any -> acquire().or(this::startStandby))
@@ -208,7 +241,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return own.isEmpty()
                 ? release("this node does not have the new data")
                 : s.then(
-                        new Action.ResetKeys(own.get(), plan.firstSync(), key.with(Field.STAGE, Stage.STARTING)),
+                        new Action.ResetKeys(own.get(), plan.firstSync(), key.entering(Stage.STARTING)),
                         because("resetting the cluster's keys"));
     }
 
@@ -216,7 +249,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     private Optional<Decision> start() {
         boolean patient = plan.isYoungerThan(PATIENCE);
         if (!s.iLead()) {
-            return key.stage() == Stage.STARTING && s.anotherLeads() && patient && plan.iAm(Field.HOLDERS)
+            return key.stage() == Stage.STARTING && s.anotherLeads() && patient && key.isHolder(s.me())
                     ? startStandby().or(() -> await("waiting for the primary"))
                     : Optional.empty();
         } else if (ownStop().isPresent()) {
@@ -237,9 +270,9 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
 
     /** A standby has the tag nosync until it has restarted for its logical slots. Later, that would make commits asynchronous. */
     private boolean hasJoined(MemberView member) {
-        return Successor.streams(s, member.name())
-                && (s.sync().filter(sync -> sync.isVoter(member.name())).isEmpty()
-                        || member.isRunning() && !member.tags().noSync());
+        boolean isVoter = s.sync().filter(sync -> sync.isVoter(member.name())).isPresent();
+        boolean canVote = member.isRunning() && !member.tags().noSync();
+        return Successor.streams(s, member.name()) && (!isVoter || canVote);
     }
 
     private Optional<Decision> startStandby() {
@@ -268,12 +301,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                         .filter(later -> later.id() > plan.clustersId()
                                 && s.cluster().systemId().equals(Optional.of(later.system())))
                         .isPresent()) {
-            return write(
-                    GenerationKey.NONE.with(Field.GENERATION, own.own().orElseThrow()),
-                    "the DCS does not know this primary's generation");
+            return write(key.recording(own.own().orElseThrow()), "the DCS does not know this primary's generation");
         } else if (serves && plan.holdHasExpired()) {
             return write(
-                    key.with(Field.HELD, ""),
+                    key.withoutHeldStandby(),
                     "the held standby joins, because it has reached its limit of time or WAL, or commits need it");
         } else if (own.id() < plan.clustersId()
                 && own.work().isEmpty()
@@ -316,7 +347,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> enter(GenerationKey next, Stage stage, String why) {
-        return write(next.with(Field.STAGE, stage), why);
+        return write(next.entering(stage), why);
     }
 
     private Optional<Decision> write(GenerationKey next, String why) {

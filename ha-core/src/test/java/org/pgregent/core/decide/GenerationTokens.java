@@ -2,11 +2,11 @@ package org.pgregent.core.decide;
 
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationKeyFormat;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
@@ -39,17 +39,20 @@ final class GenerationTokens {
                 "n1",
                 "members",
                 "n1/n2",
-                "timeline",
-                "9",
+                "kind",
+                "RESTORE",
+                "stage",
+                "DONE",
                 "pause_seconds",
                 "60"));
         fields.putAll(tokens);
-        GenerationKey key = GenerationKey.of(fields);
-        return new Versioned<>(
-                key.isUndecided() || key.stage() == Stage.ABORTED
-                        ? key
-                        : key.with(Field.GENERATION, NEW).with(Field.HOLDERS, key.text(Field.MEMBERS)),
-                "v-generation");
+        fields.putAll(fields.get("kind").equals("UPGRADE") ? Map.of("version", "18") : Map.of("timeline", "9"));
+        fields.computeIfPresent("checkpoint", (name, lsn) -> lsn + " on timeline 1 of system " + Scenario.ID);
+        if (!Set.of("PREPARING", "CONVERTING", "ABORTED").contains(fields.get("stage"))) {
+            fields.put("generation", NEW.toString());
+            fields.put("holders", fields.get("members"));
+        }
+        return new Versioned<>(GenerationKeyFormat.read(fields), "v-generation");
     }
 
     static GenerationView view(Scenario.Tokens node) {

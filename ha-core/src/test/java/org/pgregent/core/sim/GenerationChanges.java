@@ -11,9 +11,15 @@ import java.util.Set;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationKeyFormat;
+import org.pgregent.core.model.GenerationRequest;
+import org.pgregent.core.model.GenerationRequest.Kind;
+import org.pgregent.core.model.GenerationRequest.StandbyToHold;
+import org.pgregent.core.model.GenerationRequest.Target;
+import org.pgregent.core.model.GenerationRequest.ToCopy;
+import org.pgregent.core.model.GenerationRequest.ToHeldData;
+import org.pgregent.core.model.GenerationRequest.ToVersion;
 import org.pgregent.core.model.GenerationView.Work;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
@@ -83,9 +89,7 @@ final class GenerationChanges {
                 .filter(node -> cluster.dcs().member(node.name()).isPresent())
                 .map(SimNode::localName)
                 .toList();
-        Optional<SimNode> held = key.nodes(Field.HELD).stream()
-                .map(name -> cluster.node(name.value()))
-                .findFirst();
+        Optional<SimNode> held = key.held().map(name -> cluster.node(name.value()));
         if (!members.contains(primary.localName())
                 || held.filter(node -> node.postgres().wal == null).isPresent()) {
             return;
@@ -100,60 +104,56 @@ final class GenerationChanges {
                         || name.equals(primary.localName())
                         || cluster.node(name.value()).postgres().streaming)
                 .toList();
-        GenerationKey next = key.requesting(kind, Instant.EPOCH)
-                .with(Field.MEMBERS, inPlace.size() < 2 ? members : inPlace)
-                .with(Field.PAUSE_SECONDS, PAUSE.toSeconds())
-                .with(
-                        Field.COORDINATOR,
-                        cluster.primary().isEmpty()
-                                        || kind != Kind.UPGRADE
-                                                && cluster.random().nextInt(4) == 0
-                                ? ""
-                                : primary.name());
-        key = switch (kind) {
-            case RESTORE -> next.with(Field.SOURCE, any).with(Field.TIMELINE, cluster.highestTimeline() + 3);
-            case UPGRADE ->
-                next.with(Field.SOURCE, primary.name())
-                        .with(
-                                Field.HOLD,
-                                any.equals(primary.localName())
-                                                || inPlace.size() < 3
-                                                || cluster.node(any.value())
-                                                        .tags()
-                                                        .noFailover()
-                                        ? ""
-                                        : any)
-                        .with(Field.HOLD_BYTES, 1 << 30)
-                        .with(Field.HOLD_SECONDS, 60);
-            case BACK ->
-                next.with(Field.SOURCE, held.get().name())
-                        .with(Field.MEMBERS, held.get().name())
-                        .with(
-                                Field.RETURN_TO,
-                                describe(
-                                        next,
-                                        held.get().postgres().systemId.orElseThrow(),
-                                        held.get().postgres().wal,
-                                        primary));
-        };
+        boolean withoutCoordinator = cluster.primary().isEmpty()
+                || (kind != Kind.UPGRADE && cluster.random().nextInt(4) == 0);
+        boolean canHold = !any.equals(primary.localName())
+                && inPlace.size() >= 3
+                && !cluster.node(any.value()).tags().noFailover();
+        StandbyToHold hold = new StandbyToHold(any, 1 << 30, Duration.ofSeconds(60), 0);
+        long id = key.nextId(Instant.EPOCH);
+        List<NodeName> all = inPlace.size() < 2 ? members : inPlace;
+        GenerationRequest request =
+                switch (kind) {
+                    case RESTORE -> request(id, any, all, new ToCopy(cluster.highestTimeline() + 3));
+                    case UPGRADE ->
+                        request(
+                                id,
+                                primary.localName(),
+                                all,
+                                new ToVersion(18, canHold ? Optional.of(hold) : Optional.empty(), List.of(), false));
+                    case BACK -> {
+                        PgServer old = held.get().postgres();
+                        NodeName name = held.get().localName();
+                        yield request(
+                                id,
+                                name,
+                                List.of(name),
+                                new ToHeldData(describe(id, old.systemId.orElseThrow(), old.wal, primary)));
+                    }
+                };
+        key = key.requesting(request, withoutCoordinator ? Optional.empty() : Optional.of(primary.localName()));
         confirmed = key;
         cluster.trace().add("operator", "requests " + key);
-        cluster.dcs().operatorWrites(KEY, Json.spaced(key.fields()));
+        cluster.dcs().operatorWrites(KEY, Json.spaced(GenerationKeyFormat.write(key)));
     }
 
-    private Generation describe(GenerationKey change, String system, Point start, SimNode source) {
+    private static GenerationRequest request(long id, NodeName source, List<NodeName> members, Target target) {
+        return new GenerationRequest(id, Optional.empty(), Optional.of(source), members, PAUSE, true, target);
+    }
+
+    private Generation describe(long id, String system, Point start, SimNode source) {
         Generation generation = new Generation(
-                change.change(),
+                id,
                 new SystemId(system),
                 18,
                 new WalEnd(new Timeline(start.branch().timeline()), new Lsn(start.lsn() - PgServer.RECORD_BYTES)));
-        produced.put(change.change(), new Data(generation, start, source.postgres().wal));
+        produced.put(id, new Data(generation, start, source.postgres().wal));
         return generation;
     }
 
     /** Returns the new data, if the node can make or fetch it. */
     Optional<Generation> produce(SimNode node, GenerationKey change) {
-        SimNode source = cluster.node(change.text(Field.SOURCE));
+        SimNode source = cluster.node(change.request().source().orElseThrow().value());
         Point own = node.postgres().wal;
         if (node != source) {
             return Optional.ofNullable(produced.get(change.change()))
@@ -166,7 +166,7 @@ final class GenerationChanges {
             return Optional.empty();
         } else if (change.kind() == Kind.UPGRADE) {
             return Optional.of(describe(
-                    change,
+                    change.change(),
                     cluster.newSystemId(),
                     new Point(cluster.newBranch(1, null, 0), own.lsn() + 0x1000000),
                     node));
@@ -176,10 +176,11 @@ final class GenerationChanges {
                 .systemId
                 .filter(id -> cluster.ledger().clusterId().equals(Optional.of(id)))
                 .map(id -> describe(
-                        change,
+                        change.change(),
                         id,
                         new Point(
-                                cluster.newBranch(change.number(Field.TIMELINE), target.branch(), target.lsn()),
+                                cluster.newBranch(
+                                        ((ToCopy) change.request().target()).timeline(), target.branch(), target.lsn()),
                                 target.lsn() + 2 * PgServer.RECORD_BYTES),
                         node));
     }
@@ -210,7 +211,7 @@ final class GenerationChanges {
 
     void written(String text) {
         GenerationKey before = key;
-        key = GenerationKey.of(Json.object(text).orElseThrow());
+        key = GenerationKeyFormat.read(Json.object(text).orElseThrow());
         cluster.liveness()
                 .suspendUntil(cluster.scheduler().now() + (key.stage() == Stage.CONVERTING ? PAUSE.toNanos() : 0));
         if (key.generation().equals(before.generation())) {
@@ -221,7 +222,7 @@ final class GenerationChanges {
                 .filter(node -> node.generations().work.flatMap(Work::data).equals(key.generation()))
                 .count();
         if (key.kind() != Kind.BACK
-                && copies < Math.min(2, key.nodes(Field.MEMBERS).size())) {
+                && copies < Math.min(2, key.request().members().size())) {
             cluster.violated(Invariant.GENERATION_ON_TWO, "the generation is committed with " + copies + " copies");
         } else if (!isAsConfirmed(copies)) {
             cluster.violated(Invariant.AS_CONFIRMED, key + " has " + copies + " copies; the request was " + confirmed);
@@ -242,8 +243,8 @@ final class GenerationChanges {
 
     private boolean isAsConfirmed(long copies) {
         boolean nobodyIsCloned = key.kind() == Kind.BACK
-                || copies == confirmed.nodes(Field.MEMBERS).size();
-        return nobodyIsCloned && key.nodes(Field.HELD).equals(confirmed.nodes(Field.HOLD));
+                || copies == confirmed.request().members().size();
+        return nobodyIsCloned && key.held().equals(confirmed.request().hold().map(StandbyToHold::name));
     }
 
     /** Whether the node's WAL is of the committed generation. */

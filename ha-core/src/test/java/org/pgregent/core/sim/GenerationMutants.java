@@ -2,8 +2,11 @@ package org.pgregent.core.sim;
 
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.TreeMap;
 import java.util.function.BiFunction;
+import java.util.stream.Collectors;
 import org.pgregent.core.agent.MutantAgents;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.decide.Action;
@@ -12,7 +15,7 @@ import org.pgregent.core.decide.Rule;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
+import org.pgregent.core.model.GenerationKeyFormat;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.NodeName;
 
@@ -48,14 +51,18 @@ final class GenerationMutants {
 
     private static Optional<Decision> dropFailedStandby(Situation s) {
         GenerationKey key = s.cluster().change();
-        List<NodeName> others = new ArrayList<>(key.nodes(Field.MEMBERS));
+        List<NodeName> others = new ArrayList<>(key.request().members());
         boolean failed = s.node().generation().workFor(key.change()).stream()
                 .anyMatch(work -> work.state() == GenerationView.State.FAILED);
-        boolean dispensable = others.remove(s.me()) && others.size() >= 2 && !key.names(Field.SOURCE, s.me());
+        boolean dispensable =
+                others.remove(s.me()) && others.size() >= 2 && !key.request().isSource(s.me());
         if (!failed || !dispensable || !key.isUndecided() || !s.cluster().reachable()) {
             return Optional.empty();
         }
-        return s.then(new Action.WriteGeneration(key.with(Field.MEMBERS, others).with(Field.HOLD, "")), "going on");
+        Map<String, Object> fields = new TreeMap<>(GenerationKeyFormat.write(key));
+        fields.put("members", others.stream().map(NodeName::value).collect(Collectors.joining("/")));
+        fields.remove("hold");
+        return s.then(new Action.WriteGeneration(GenerationKeyFormat.read(fields)), "going on");
     }
 
     private static GenerationView.Work withDataOfAnother(GenerationView.Work work, ClusterView cluster) {

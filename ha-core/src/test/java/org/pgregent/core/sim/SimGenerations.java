@@ -5,8 +5,7 @@ import java.util.function.UnaryOperator;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
@@ -51,7 +50,7 @@ final class SimGenerations implements Generations {
             cluster.violated(Invariant.ONE_GENERATION, node.name() + " moves the data directory of a running server");
         }
         boolean uses = moves
-                || step == Step.CONVERT && view.change().names(Field.SOURCE, node.localName())
+                || step == Step.CONVERT && view.change().request().isSource(node.localName())
                 || step == Step.UNDO && work.orElseThrow().usesDataDirectory();
         Work running = new Work(
                 change,

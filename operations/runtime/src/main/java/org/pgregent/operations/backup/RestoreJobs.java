@@ -18,6 +18,7 @@ import org.pgregent.admin.model.RestoredContent;
 import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
@@ -240,7 +241,7 @@ public final class RestoreJobs {
         GenerationKey change = cluster.get().change();
         boolean linked = Files.exists(
                 StateEntry.GENERATION_WORK.in(files.config().directories().stateDir()));
-        if (change.kind() == GenerationKey.Kind.RESTORE && (change.isUnderWay() || linked)) {
+        if (change.kind() == GenerationRequest.Kind.RESTORE && (change.isUnderWay() || linked)) {
             throw new PostgresException(
                     "the cluster is being replaced: follow that with 'regentctl restore --replace-cluster', or add --cancel");
         }

@@ -10,8 +10,7 @@ import java.util.function.Consumer;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
+import org.pgregent.core.model.GenerationRequest;
 import org.pgregent.core.model.GenerationView.Step;
 import org.pgregent.core.model.GenerationView.Work;
 import org.pgregent.core.model.MemberView;
@@ -68,13 +67,13 @@ public final class GenerationSteps {
     Optional<Generation> run(Work work, ClusterView cluster, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         GenerationKey key = cluster.change();
-        boolean isSource = key.names(Field.SOURCE, files.config().name());
+        boolean isSource = key.request().isSource(files.config().name());
         NewData data = data();
         offered = Optional.empty();
         switch (work.step()) {
             case PREPARE -> {
-                if (key.kind() == Kind.RESTORE) {
-                    return Optional.of(restore(cluster, isSource, progress));
+                if (key.request().target() instanceof GenerationRequest.ToCopy copy) {
+                    return Optional.of(restore(cluster, copy.timeline(), isSource, progress));
                 }
                 upgrade.prepare(data, key, isSource, progress);
             }
@@ -115,6 +114,7 @@ public final class GenerationSteps {
                 data.remove();
             }
             case HOLD -> {}
+            case UNKNOWN -> throw new IllegalArgumentException("an unknown step cannot be run");
         }
         return Optional.empty();
     }
@@ -131,14 +131,13 @@ public final class GenerationSteps {
         }
     }
 
-    private Generation restore(ClusterView cluster, boolean isSource, Consumer<String> progress)
+    private Generation restore(ClusterView cluster, long timeline, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         NewData data = data();
         data.create();
         if (isSource) {
             progress.accept("stopping the copy");
-            Path copy = restores.beginGeneration(
-                    cluster.change().number(Field.TIMELINE), Users.afterRestore(upgrade.connections.users()));
+            Path copy = restores.beginGeneration(timeline, Users.afterRestore(upgrade.connections.users()));
             manifestOf(copy, programs, Map.of()).linkInto(data);
             offered = Optional.of(manifestOf(data.directory(), programs, Map.of()));
         } else {
@@ -151,7 +150,7 @@ public final class GenerationSteps {
             throws PostgresException, IOException, InterruptedException {
         NewData data = data();
         GenerationKey key = cluster.change();
-        Programs next = upgrade.programsOf((int) key.number(Field.VERSION));
+        Programs next = upgrade.programsOf(key.request().upgrade().orElseThrow().version());
         server.requireStopped();
         if (isSource) {
             // After a failure, the step UNDO ends this.
@@ -177,8 +176,9 @@ public final class GenerationSteps {
 
     private void fetch(ClusterView cluster, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        MemberView source = cluster.change().nodes(Field.SOURCE).stream()
-                .findFirst()
+        MemberView source = cluster.change()
+                .request()
+                .source()
                 .flatMap(cluster::member)
                 .orElseThrow(() -> new PostgresException("the node with the new data has left the cluster"));
         Manifest.fetch(

@@ -17,7 +17,6 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
-import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.GenerationView.State;
 import org.pgregent.core.model.GenerationView.Step;
@@ -105,8 +104,8 @@ public final class PgGenerations implements Generations, AutoCloseable {
         Optional<Work> failed = work.filter(last -> last.is(step, State.FAILED));
         boolean usesDataDirectory =
                 switch (step) {
-                    case INSTALL, SET_ASIDE -> true;
-                    case CONVERT -> cluster.change().names(Field.SOURCE, config.name());
+                    case INSTALL, SET_ASIDE, UNKNOWN -> true;
+                    case CONVERT -> cluster.change().request().isSource(config.name());
                     case UNDO -> work.filter(Work::usesDataDirectory).isPresent();
                     case PREPARE, HOLD, RECORD -> false;
                 };

@@ -12,7 +12,6 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
@@ -107,11 +106,12 @@ public final class Upgrade {
 
     void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        prepared = Optional.of(tool((int) key.number(Field.VERSION), StateEntry.UPGRADE));
+        prepared = Optional.of(tool(key.request().upgrade().orElseThrow().version(), StateEntry.UPGRADE));
         data.create();
         if (isSource) {
             List<String> slots = lostSlots().stream()
-                    .filter(slot -> !key.list(Field.LOST_SLOTS).contains(slot))
+                    .filter(slot ->
+                            !key.request().upgrade().orElseThrow().lostSlots().contains(slot))
                     .toList();
             if (!slots.isEmpty()) {
                 throw new PostgresException("the logical slots " + slots + " would be lost");
@@ -125,7 +125,7 @@ public final class Upgrade {
                                     ? List.of("--waldir=" + NewData.sibling(NewData.target(wal), NewData.SUFFIX))
                                     : List.of());
         }
-        if (key.names(Field.HOLD, files.config().name())) {
+        if (key.request().holds(files.config().name())) {
             new WayBack(this).recordLibraries();
         }
         // What is written now need not be while clients wait.
@@ -144,7 +144,11 @@ public final class Upgrade {
         // pg_upgrade starts the former server again, so this is the last moment at which the files equal the standbys'.
         Map<Manifest.Identity, String> shared = Manifest.relations(data.live());
         for (Path slot : NewData.list(data.live().resolve("pg_replslot"))) {
-            if (key.list(Field.LOST_SLOTS).contains(slot.getFileName().toString())) {
+            if (key.request()
+                    .upgrade()
+                    .orElseThrow()
+                    .lostSlots()
+                    .contains(slot.getFileName().toString())) {
                 Installation.apply(
                         "move", slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
             }
@@ -155,7 +159,7 @@ public final class Upgrade {
         if (PgVersions.ofDataDirectory(data.live()) >= 15) {
             options.add("--archive_library=");
         }
-        if (key.text(Field.TRUST_SCHEMA).isEmpty()) {
+        if (!key.request().upgrade().orElseThrow().trustSchema()) {
             UntrustedCode.requireNoneInData(programs, data.live(), options);
         }
         try {
@@ -190,10 +194,13 @@ public final class Upgrade {
     void requireCheckpoint(NewData data, GenerationKey key, String state)
             throws PostgresException, InterruptedException {
         Control own = new ControlData(programs, data.live()).read(Deadline.in(TIMEOUT));
-        String found = GenerationKey.checkpointOf(own);
-        if (!own.state().equals(state) || !found.equals(key.text(Field.CHECKPOINT))) {
-            throw new PostgresException("its data is %s at %s, but the primary has stopped at %s"
-                    .formatted(own.state(), found, key.text(Field.CHECKPOINT)));
+        GenerationKey.Checkpoint found = GenerationKey.Checkpoint.of(own);
+        GenerationKey.Checkpoint expected = key.progress()
+                .checkpoint()
+                .orElseThrow(() -> new PostgresException("the primary did not shut down cleanly"));
+        if (!own.state().equals(state) || !found.equals(expected)) {
+            throw new PostgresException(
+                    "its data is %s at %s, but the primary has stopped at %s".formatted(own.state(), found, expected));
         }
     }
 

@@ -17,7 +17,6 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.CrossSite;
-import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.StandbyCluster;
@@ -191,7 +190,7 @@ final class ClusterChecks {
 
     private Optional<Finding> replication(MemberView member) {
         NodeName name = member.name();
-        if (cluster.change().names(GenerationKey.Field.HELD, name)) {
+        if (cluster.change().isHeld(name)) {
             return Optional.empty();
         }
         State state = survey.state(name);

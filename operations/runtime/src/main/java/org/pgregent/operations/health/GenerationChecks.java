@@ -3,9 +3,8 @@ package org.pgregent.operations.health;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationKey.Field;
-import org.pgregent.core.model.GenerationKey.Kind;
 import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.Hold;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeName;
@@ -19,27 +18,44 @@ record GenerationChecks(Survey survey, GenerationKey key) {
 
     /** Returns the cause of an outage, if it is the change. */
     Optional<Outage> outage() {
+        if (key.stage() == Stage.UNKNOWN) {
+            return Optional.of(new Outage(unreadable(), "Until then, no server is started or promoted"));
+        }
+        if (key.stage() != Stage.CONVERTING && key.stage() != Stage.COMMITTED) {
+            return Optional.empty();
+        }
         boolean lacksData = key.stage() == Stage.COMMITTED
-                && key.nodes(Field.HOLDERS).stream()
-                        .noneMatch(name -> !key.names(Field.HELD, name)
+                && key.current().holders().stream()
+                        .noneMatch(name -> !key.isHeld(name)
                                 && survey.cluster().member(name).isPresent());
         return Optional.of(new Outage(
-                        new Finding(
-                                Check.GENERATION,
-                                true,
-                                "The " + key.kind().description() + " has stopped the primary",
-                                lacksData
-                                        ? "Start a node with the new data: "
-                                                + Finding.list(key.nodes(Field.HOLDERS), "or")
-                                        : follow()),
-                        key.isUndecided()
-                                ? "Writes return within " + Finding.time(key.pause())
-                                        + ", with the new data or the former"
-                                : "Writes return when the new data has started"))
-                .filter(any -> key.stage() == Stage.CONVERTING || key.stage() == Stage.COMMITTED);
+                new Finding(
+                        Check.GENERATION,
+                        true,
+                        "The " + key.kind().description() + " has stopped the primary",
+                        lacksData
+                                ? "Start a node with the new data: "
+                                        + Finding.list(key.current().holders(), "or")
+                                : follow()),
+                key.isUndecided()
+                        ? "Writes return within " + Finding.time(key.request().pause())
+                                + ", with the new data or the former"
+                        : "Writes return when the new data has started"));
+    }
+
+    private Finding unreadable() {
+        return new Finding(
+                Check.GENERATION,
+                true,
+                "The agents cannot fail over, because they cannot read the key /regent_generation: "
+                        + key.progress().reason(),
+                "Install the latest version of pgregent on all nodes");
     }
 
     List<Finding> findings() {
+        if (key.stage() == Stage.UNKNOWN) {
+            return List.of(unreadable());
+        }
         if (key.isUnderWay()) {
             return List.of(
                     Finding.notice(Check.GENERATION, "The " + key.kind().description() + " is running", follow()));
@@ -53,9 +69,9 @@ record GenerationChecks(Survey survey, GenerationKey key) {
             return List.of(Finding.warning(
                             Check.GENERATION,
                             "The upgrade is not finished: %s keeps the former version %s"
-                                    .formatted(key.text(Field.HELD), end),
+                                    .formatted(key.held().orElseThrow().value(), end),
                             "Run 'regentctl upgrade --finish', or '--back'")
-                    .about(key.text(Field.HELD)));
+                    .about(key.held().orElseThrow().value()));
         }
         List<NodeName> keeping = survey.reports().keySet().stream()
                 .filter(name -> survey.detail(name, NodeReport.FORMER_DATA).isPresent())

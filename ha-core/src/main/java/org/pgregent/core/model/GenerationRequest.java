@@ -1,0 +1,99 @@
+package org.pgregent.core.model;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/**
+ * An operator's request to replace the cluster's data.
+ *
+ * @param id the ID that the new {@link Generation} gets
+ * @param operation the ID by which clients follow the request
+ * @param source the node that produces the new data, which the other members fetch
+ * @param members the nodes that must all have the new data. The operator knows that any other will be cloned
+ * @param pause for how long the database may be down before the change is aborted
+ */
+public record GenerationRequest(
+        long id,
+        Optional<String> operation,
+        Optional<NodeName> source,
+        List<NodeName> members,
+        Duration pause,
+        boolean drain,
+        Target target) {
+    static final GenerationRequest NONE =
+            new GenerationRequest(0, Optional.empty(), Optional.empty(), List.of(), Duration.ZERO, true, new ToCopy(0));
+
+    public enum Kind {
+        RESTORE("restore"),
+        UPGRADE("upgrade"),
+        BACK("return to the old version");
+
+        private final String description;
+
+        Kind(String description) {
+            this.description = description;
+        }
+
+        public String description() {
+            return description;
+        }
+    }
+
+    public sealed interface Target {
+        Kind kind();
+    }
+
+    /** The source's restored copy becomes the new data, and begins this timeline. */
+    public record ToCopy(long timeline) implements Target {
+        @Override
+        public Kind kind() {
+            return Kind.RESTORE;
+        }
+    }
+
+    /**
+     * The data is converted to another major version.
+     *
+     * @param lostSlots the logical slots whose loss the operator has accepted
+     * @param trustSchema whether the operator accepts that the code of ordinary users runs as a superuser
+     */
+    public record ToVersion(int version, Optional<StandbyToHold> hold, List<String> lostSlots, boolean trustSchema)
+            implements Target {
+        @Override
+        public Kind kind() {
+            return Kind.UPGRADE;
+        }
+    }
+
+    /** The held standby's old data becomes this generation. */
+    public record ToHeldData(Generation generation) implements Target {
+        @Override
+        public Kind kind() {
+            return Kind.BACK;
+        }
+    }
+
+    /**
+     * The standby that keeps the old version, and for how much WAL and time.
+     *
+     * @param predictedRate the bytes of WAL per second that are expected meanwhile
+     */
+    public record StandbyToHold(NodeName name, long maxBytes, Duration maxTime, long predictedRate) {}
+
+    public boolean isSource(NodeName node) {
+        return source.equals(Optional.of(node));
+    }
+
+    public Optional<ToVersion> upgrade() {
+        return target instanceof ToVersion upgrade ? Optional.of(upgrade) : Optional.empty();
+    }
+
+    public Optional<StandbyToHold> hold() {
+        return upgrade().flatMap(ToVersion::hold);
+    }
+
+    public boolean holds(NodeName node) {
+        return hold().map(StandbyToHold::name).equals(Optional.of(node));
+    }
+}

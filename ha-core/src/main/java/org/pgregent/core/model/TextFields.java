@@ -1,0 +1,89 @@
+package org.pgregent.core.model;
+
+import java.time.DateTimeException;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.NoSuchElementException;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.SortedMap;
+import java.util.TreeMap;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * The fields of a stored object whose values are all strings. A reader takes the fields that it knows, which leaves those
+ * of a later version. An invalid value causes an {@link IllegalArgumentException} that names it.
+ */
+final class TextFields {
+    static final String FORMAT = "format";
+
+    /** No name of a node or of a slot contains this character. */
+    private static final String SEPARATOR = "/";
+
+    private final SortedMap<String, Object> fields = new TreeMap<>();
+
+    TextFields(Map<?, ?> json) {
+        json.forEach((name, value) -> fields.put(String.valueOf(name), value));
+    }
+
+    /** The first version did not write its number. */
+    void requireFormat(long known) {
+        long found = take(FORMAT, Long::valueOf).orElse(1L);
+        if (found != known) {
+            throw new IllegalArgumentException("its format is " + found + ", but this version knows only " + known);
+        }
+    }
+
+    /** Returns empty if the field is missing or an empty string. */
+    <T> Optional<T> take(String name, Function<String, T> parser) {
+        String text = Objects.toString(fields.remove(name), "");
+        try {
+            return text.isEmpty() ? Optional.empty() : Optional.of(parser.apply(text));
+        } catch (IllegalArgumentException | NoSuchElementException | DateTimeException e) {
+            throw new IllegalArgumentException("its field " + name + " has the unknown value '" + text + "'", e);
+        }
+    }
+
+    <T> T require(String name, Function<String, T> parser) {
+        return take(name, parser).orElseThrow(() -> new IllegalArgumentException("its field " + name + " is missing"));
+    }
+
+    /** Returns zero if the field is missing. */
+    long takeNumber(String name) {
+        return take(name, Long::parseUnsignedLong).orElse(0L);
+    }
+
+    /** Returns false if the field is missing. */
+    boolean takeFlag(String name) {
+        return take(name, text -> Conversions.bool(text).orElseThrow()).orElse(false);
+    }
+
+    <T> List<T> takeList(String name, Function<String, T> parser) {
+        return take(name, text -> Stream.of(text.split(SEPARATOR)).map(parser).toList())
+                .orElse(List.of());
+    }
+
+    void put(String name, Object value) {
+        if (!value.toString().isEmpty()) {
+            fields.put(name, value.toString());
+        }
+    }
+
+    /** False is left out, because the first version takes any value for true. */
+    void putFlag(String name, boolean value) {
+        if (value) {
+            put(name, true);
+        }
+    }
+
+    void putList(String name, List<?> values) {
+        put(name, values.stream().map(String::valueOf).collect(Collectors.joining(SEPARATOR)));
+    }
+
+    Map<String, Object> remaining() {
+        return Collections.unmodifiableMap(fields);
+    }
+}
