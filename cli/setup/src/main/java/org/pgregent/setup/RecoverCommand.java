@@ -4,6 +4,7 @@ import java.io.IOException;
 import java.net.Proxy;
 import java.net.Socket;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -39,6 +40,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
+import org.pgregent.operations.generation.WorkRecord;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.ExposedBackups;
 import org.pgregent.operations.provisioning.LocalMachine;
@@ -116,8 +118,8 @@ public final class RecoverCommand extends SetupCommand {
         SurvivorData data = new SurvivorData(config, server, terminal);
         SystemId system = data.system();
         data.readOwnWal();
-        boolean held = onGenerationWork(config, "grep", "-q", "\"HOLD\"");
-        if (held) {
+        Optional<WorkRecord> held = heldWork(config);
+        if (held.isPresent()) {
             terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION,"
                     + " and has no commit since the upgrade.");
         } else {
@@ -178,26 +180,26 @@ public final class RecoverCommand extends SetupCommand {
         }
     }
 
-    /** Runs a program on the file with the node's part in an upgrade, and returns whether it has succeeded. */
-    private static boolean onGenerationWork(ClientConfig config, String... program)
-            throws IOException, InterruptedException {
-        List<String> command = new ArrayList<>(List.of(program));
-        command.add(
-                StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow()).toString());
-        return LocalMachine.postgres().run(command, new byte[0]).code() == 0;
+    /** Returns this node's part in an upgrade, if it is the standby that keeps the old version. */
+    private static Optional<WorkRecord> heldWork(ClientConfig config) throws IOException, InterruptedException {
+        Optional<WorkRecord> work =
+                LocalMachine.postgres().read(workFile(config)).map(WorkRecord::new);
+        return work.isPresent() && work.get().isHeld() ? work : Optional.empty();
     }
 
-    private static void allowWrites(ClientConfig config, LocalServer server, boolean held)
+    private static Path workFile(ClientConfig config) {
+        return StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow());
+    }
+
+    private static void allowWrites(ClientConfig config, LocalServer server, Optional<WorkRecord> held)
             throws IOException, InterruptedException {
         Map<String, Object> dynamic = new TreeMap<>(server.dynamicConfiguration());
         if (dynamic.keySet().removeAll(Set.of("pause", STRICT))) {
             server.saveDynamicConfiguration(dynamic);
         }
-        // The agent then undoes the upgrade, like one that was never committed.
-        if (held && !onGenerationWork(config, "sed", "-i", "s/\"HOLD\"/\"CONVERT\"/")) {
-            throw new SetupException("cannot change "
-                    + StateEntry.GENERATION_WORK.in(config.stateDir().orElseThrow())
-                    + ": free some space, and repeat this command");
+        if (held.isPresent()) {
+            String text = held.get().returningToOldVersion().text();
+            LocalMachine.postgres().write(workFile(config), text.getBytes(StandardCharsets.UTF_8));
         }
     }
 

@@ -101,7 +101,12 @@ final class SurvivorData {
     /** The archive itself does not show a gap at its end. */
     private Optional<Instant> recordedGap() throws IOException, InterruptedException {
         Path file = StateEntry.BACKUP_RECORDS.in(config.stateDir().orElseThrow());
-        return LocalMachine.postgres().read(file).flatMap(BackupRecords::gapIn);
+        try {
+            Optional<String> text = LocalMachine.postgres().read(file);
+            return text.isPresent() ? BackupRecords.gapIn(text.get()) : Optional.empty();
+        } catch (IOException e) {
+            throw new SetupException("cannot read " + file + " (" + e.getMessage() + "): correct that, or delete it");
+        }
     }
 
     private boolean hasOperatorsArchive(Map<String, Object> postgresql) {

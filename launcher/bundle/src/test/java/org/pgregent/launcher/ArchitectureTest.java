@@ -67,6 +67,7 @@ class ArchitectureTest {
     private static final String BACKUP = OPERATIONS + ".backup";
     private static final String GENERATION = OPERATIONS + ".generation";
     private static final String PROVISIONING = OPERATIONS + ".provisioning";
+    private static final String DISPATCH = OPERATIONS + ".dispatch";
     private static final String POOLER = OPERATIONS + ".pooler";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
@@ -82,8 +83,9 @@ class ArchitectureTest {
             entry(CONFIG, List.of(SCHEMA, SOURCE, PLUGIN)),
             // Packages of the modules in operations/.
             entry(PROVISIONING, List.of(CONFIG, SCHEMA, SOURCE, BACKUP)),
-            entry(BACKUP, List.of()),
-            entry(GENERATION, List.of(BACKUP)),
+            entry(DISPATCH, List.of()),
+            entry(BACKUP, List.of(DISPATCH)),
+            entry(GENERATION, List.of(DISPATCH, BACKUP)),
             entry(POOLER, List.of()),
             entry(HEALTH, List.of(CONFIG, BACKUP, GENERATION, POOLER)),
             // Packages of the module rest-api.
@@ -98,7 +100,9 @@ class ArchitectureTest {
             entry(
                     CTL,
                     List.of(BACKUP, CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
-            entry(SETUP, List.of(PROVISIONING, BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
+            entry(
+                    SETUP,
+                    List.of(GENERATION, PROVISIONING, BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
             // Packages of the module launcher/agent.
             entry(
                     RUN,

@@ -13,7 +13,7 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.MemberView;
-import org.pgregent.host.AtomicFiles;
+import org.pgregent.operations.dispatch.StoredFormat;
 import org.pgregent.pg.process.DataDirectory;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -47,19 +47,33 @@ public final class BackupRecords {
     /** When a drill first failed in a way that a new full backup may cure. */
     static final String SUSPECTED = "suspected_at";
 
+    private record Stored(Map<String, Long> values) {}
+
+    private static final StoredFormat<Stored> FORMAT = new StoredFormat<>(Stored.class, 2);
+
+    /** The first format has pairs such as gap_at=1790000000 between braces. */
+    private static final Pattern FIRST_FORMAT = Pattern.compile("\\{[\\w=, ]*}\\s*");
+
     private final Path file;
+    private Map<String, Long> saved = Map.of();
     private final Map<String, Long> values = new ConcurrentSkipListMap<>();
 
     BackupRecords(Path file) {
         this.file = file;
         try {
-            parse(Files.exists(file) ? Files.readString(file) : "").forEach(this::set);
+            if (Files.exists(file)) {
+                saved = parse(Files.readString(file));
+                saved.forEach(this::set);
+            }
         } catch (IOException e) {
             LOG.warn("Cannot read {}, so the other members' records are used: {}", file, DataDirectory.reason(e));
         }
     }
 
-    private static Map<String, Long> parse(String text) {
+    private static Map<String, Long> parse(String text) throws IOException {
+        if (!FIRST_FORMAT.matcher(text).matches()) {
+            return FORMAT.parse(text).values();
+        }
         Map<String, Long> parsed = new TreeMap<>();
         Pattern.compile("(\\w+)=(\\d{1,18})")
                 .matcher(text)
@@ -69,7 +83,7 @@ public final class BackupRecords {
     }
 
     /** Returns the time of the gap in this content of the file, unless a backup has followed it. */
-    public static Optional<Instant> gapIn(String text) {
+    public static Optional<Instant> gapIn(String text) throws IOException {
         return openGap(parse(text));
     }
 
@@ -141,8 +155,16 @@ public final class BackupRecords {
     }
 
     synchronized void save() throws IOException {
-        if (!values.isEmpty() || Files.exists(file)) {
-            AtomicFiles.write(file, values + "\n", AtomicFiles.PRIVATE_FILE);
+        Map<String, Long> now = all();
+        if (now.equals(saved)) {
+            return;
         }
+        try {
+            FORMAT.write(file, new Stored(now));
+        } catch (StoredFormat.UnknownFormatException e) {
+            // The constructor has warned. Archiving must go on, and the other members have these records too.
+            LOG.debug("The backup records are not saved", e);
+        }
+        saved = now;
     }
 }

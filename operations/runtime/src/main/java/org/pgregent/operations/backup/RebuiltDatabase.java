@@ -12,7 +12,6 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.admin.model.RestoredContent;
-import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
@@ -20,6 +19,7 @@ import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
+import org.pgregent.operations.dispatch.StoredFormat;
 import org.pgregent.pg.config.ConfFile;
 import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.GenerationFile;
@@ -33,6 +33,7 @@ import org.pgregent.pg.process.Programs;
  * @param work a private directory, which {@link #remove} deletes
  */
 public record RebuiltDatabase(List<String> asOwner, Path work) {
+    private static final StoredFormat<Recovered> RECOVERED = new StoredFormat<>(Recovered.class, 1);
     /** Names the last file that the archive had at the restore. */
     private static final String ORIGIN = "pgregent.restored-up-to";
 
@@ -135,7 +136,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 outcome.end().position().bytes(),
                 outcome.lastTransaction().orElse(plan.base().start()),
                 outcome.atTarget());
-        server.write(work.resolve("recovered"), ApiJson.text(recovered));
+        server.write(work.resolve("recovered"), RECOVERED.text(recovered));
         return plan.judge(outcome);
     }
 
@@ -145,7 +146,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
             return Optional.empty();
         }
         try {
-            Recovered last = ApiJson.parse(read("../recovered"), Recovered.class);
+            Recovered last = RECOVERED.parse(read("../recovered"));
             return last.attempt().equals(source.attempt())
                     ? Optional.of(source.plan.judge(last.outcome()))
                     : Optional.empty();

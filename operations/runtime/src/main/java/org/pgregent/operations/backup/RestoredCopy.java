@@ -7,11 +7,11 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.pgregent.admin.model.RestoredContent;
-import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
+import org.pgregent.operations.dispatch.StoredFormat;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Commands;
@@ -20,6 +20,8 @@ import org.pgregent.pg.process.Programs;
 
 /** A backup that is restored and runs in the state directory, beside the cluster. Its methods block. */
 record RestoredCopy(PgConfigFiles files, Programs programs, String name, int port) {
+
+    static final StoredFormat<RestoredContent> FORMAT = new StoredFormat<>(RestoredContent.class, 1);
 
     Path directory() {
         return BackupSettings.directory(files.config()).resolve(name);
@@ -78,7 +80,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
                     "it has no restored copy: add --to TIME, or name the node that has one with --member");
         }
         try {
-            return ApiJson.parse(Files.readString(contentFile()), RestoredContent.class);
+            return FORMAT.parse(Files.readString(contentFile()));
         } catch (IOException e) {
             throw new PostgresException(
                     "another version of pgregent has made the copy, so its last commit is unknown: "
@@ -111,7 +113,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
             // The next start is without the options of the recovery, which would show in the operator's sessions.
             server().stop("fast");
             AtomicFiles.write(sourceFile(), repository.settings().id(), AtomicFiles.PRIVATE_FILE);
-            AtomicFiles.write(contentFile(), ApiJson.text(content), AtomicFiles.PRIVATE_FILE);
+            FORMAT.write(contentFile(), content);
         } catch (PostgresException | IOException | InterruptedException e) {
             discard();
             throw e;

@@ -1,6 +1,5 @@
 package org.pgregent.operations.generation;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -13,9 +12,10 @@ import java.util.List;
 import java.util.Set;
 import java.util.UUID;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
+import org.pgregent.operations.generation.Journal.Step;
+import org.pgregent.operations.generation.Journal.Verb;
 import org.pgregent.pg.process.GenerationFile;
 
 /**
@@ -31,7 +31,6 @@ record Installation(NewData data, Path journals) {
             "postmaster\\..*|.*\\.signal|promote|backup_(label|manifest).*|tablespace_map.*|current_logfiles|lost\\+found|pg_upgrade_output.d|pg_control.*|"
                     + GenerationFile.NAME);
     private static final String FORMER = ".former-";
-    private static final ObjectMapper JSON = new ObjectMapper();
 
     /** Sets the former data aside and, if there is new data, moves that into its place. */
     void run(long change, boolean withNewData) throws PostgresException, IOException, InterruptedException {
@@ -47,15 +46,13 @@ record Installation(NewData data, Path journals) {
             }
 
             AtomicFiles.createPrivateDirectory(journals);
-            AtomicFiles.write(
-                    journal, JSON.writeValueAsBytes(plan(unusedSuffix(change), withNewData)), AtomicFiles.PRIVATE_FILE);
+            Journal.FORMAT.write(journal, new Journal(plan(unusedSuffix(change), withNewData)));
         }
         if (Files.exists(journal)) {
-            for (String[] line : JSON.readValue(journal.toFile(), String[][].class)) {
-                apply(line[0], Path.of(line[1]), Path.of(line[2]));
+            for (Step step : Journal.read(journal).steps()) {
+                step.apply();
             }
-            Files.move(journal, journals.resolve(UUID.randomUUID() + ".json"));
-            AtomicFiles.sync(journals);
+            AtomicFiles.rename(journal, journals.resolve(UUID.randomUUID() + ".json"));
         }
     }
 
@@ -65,7 +62,7 @@ record Installation(NewData data, Path journals) {
     }
 
     /** Copies the node's plain files. The others are moved by the journal: logs can be large, and a key may have to stay root's. */
-    private void keepOwnFiles(Path former, List<List<String>> lines)
+    private void keepOwnFiles(Path former, List<Step> steps)
             throws PostgresException, IOException, InterruptedException {
         for (Path own : NewData.list(data.live())) {
             String name = own.getFileName().toString();
@@ -80,73 +77,47 @@ record Installation(NewData data, Path journals) {
                     && Files.getOwner(own).equals(Files.getOwner(data.directory()))) {
                 Files.copy(own, kept, StandardCopyOption.REPLACE_EXISTING);
             } else {
-                lines.add(line("move", former.resolve(name), kept));
+                steps.add(Step.of(Verb.MOVE, former.resolve(name), kept));
             }
         }
         NewData.run("sync", "-f", data.directory());
     }
 
     /** The data directory leaves first and arrives last, so that it is never complete with another generation's tablespace. */
-    List<List<String>> plan(String suffix, boolean withNewData)
-            throws PostgresException, IOException, InterruptedException {
-        List<List<String>> lines = new ArrayList<>();
+    List<Step> plan(String suffix, boolean withNewData) throws PostgresException, IOException, InterruptedException {
+        List<Step> steps = new ArrayList<>();
         Path live = data.live();
         Path former = NewData.sibling(live, suffix);
         if (Files.exists(live)) {
-            lines.add(line("keep", live, former));
+            steps.add(Step.of(Verb.KEEP, live, former));
         }
         for (Path link : NewData.links(live)) {
             Path place = NewData.target(link);
             Path aside = NewData.sibling(place, suffix);
             for (Path part :
                     link.endsWith(NewData.WAL) && Files.exists(place) ? List.of(place) : NewData.ownPart(live, place)) {
-                lines.add(line("keep", part, aside.resolve(place.relativize(part))));
+                steps.add(Step.of(Verb.KEEP, part, aside.resolve(place.relativize(part))));
             }
-            lines.add(line("link", former.resolve(live.relativize(link)), aside));
+            steps.add(Step.of(Verb.LINK, former.resolve(live.relativize(link)), aside));
         }
         if (withNewData && data.isLaterVersion()) {
             // After an upgrade, the former directory shares its files with the new one, so it must never be started.
-            lines.add(line("move", former.resolve("global/pg_control"), former.resolve("global/pg_control.old")));
+            steps.add(Step.of(Verb.MOVE, former.resolve("global/pg_control"), former.resolve("global/pg_control.old")));
         }
         if (withNewData) {
-            keepOwnFiles(former, lines);
+            keepOwnFiles(former, steps);
             for (Path link : NewData.links(data.directory())) {
                 Path next = NewData.target(link);
                 Path place = next.resolveSibling(next.getFileName().toString().replace(NewData.SUFFIX, ""));
                 for (Path part : link.endsWith(NewData.WAL) ? List.of(next) : NewData.list(next)) {
-                    lines.add(line("move", part, place.resolve(next.relativize(part))));
+                    steps.add(Step.of(Verb.MOVE, part, place.resolve(next.relativize(part))));
                 }
-                lines.add(line("link", link, place));
-                lines.add(line("remove", next, next));
+                steps.add(Step.of(Verb.LINK, link, place));
+                steps.add(Step.of(Verb.REMOVE, next, next));
             }
-            lines.add(line("move", data.directory(), live));
+            steps.add(Step.of(Verb.MOVE, data.directory(), live));
         }
-        return lines;
-    }
-
-    private static List<String> line(String verb, Path from, Path to) {
-        return List.of(verb, from.toString(), to.toString());
-    }
-
-    static void apply(String verb, Path from, Path to) throws IOException {
-        if (Files.notExists(from, LinkOption.NOFOLLOW_LINKS) || verb.equals("keep") && Files.exists(to)) {
-            return;
-        }
-        switch (verb) {
-            case "remove" -> Files.delete(from);
-            case "link" -> {
-                Path draft = NewData.sibling(from, ".new");
-                Files.deleteIfExists(draft);
-                AtomicFiles.rename(Files.createSymbolicLink(draft, to), from);
-            }
-            default -> {
-                if (Files.notExists(to.getParent())) {
-                    AtomicFiles.createPrivateDirectory(to.getParent());
-                }
-                AtomicFiles.rename(from, to);
-            }
-        }
-        AtomicFiles.sync(from.getParent());
+        return steps;
     }
 
     /** Returns the directories of former generations that still exist. */
@@ -154,8 +125,8 @@ record Installation(NewData data, Path journals) {
         Set<Path> found = new LinkedHashSet<>();
         for (Path journal : NewData.list(journals)) {
             if (journal.toString().endsWith(".json")) {
-                Stream.of(JSON.readValue(journal.toFile(), String[][].class))
-                        .map(line -> Path.of(line[2]))
+                Journal.read(journal).steps().stream()
+                        .map(step -> Path.of(step.to()))
                         .filter(path -> path.getFileName().toString().contains(FORMER) && Files.exists(path))
                         .forEach(found::add);
             }

@@ -1,6 +1,5 @@
 package org.pgregent.operations.generation;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.channels.ClosedByInterruptException;
 import java.nio.file.Files;
@@ -42,7 +41,6 @@ import org.slf4j.event.Level;
 /** Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after it. Thread-safe. */
 public final class PgGenerations implements Generations, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
-    private static final ObjectMapper JSON = new ObjectMapper();
     private static final Duration RETRY_DELAY = Duration.ofSeconds(2);
 
     /** An error goes into the member key. */
@@ -79,11 +77,9 @@ public final class PgGenerations implements Generations, AutoCloseable {
         this.beforeClone = server.cloned()::set;
         this.waker = waker;
         if (Files.exists(file)) {
-            work = GenerationView.of(JSON.readValue(file.toFile(), Map.class))
-                    .work()
-                    .map(last -> last.state() == State.RUNNING
-                            ? changed(last, State.FAILED, "its agent was restarted")
-                            : last);
+            Work last = stored().work();
+            boolean interrupted = last.state() == State.RUNNING;
+            work = Optional.of(interrupted ? changed(last, State.FAILED, "its agent was restarted") : last);
         }
     }
 
@@ -164,12 +160,13 @@ public final class PgGenerations implements Generations, AutoCloseable {
         }
     }
 
+    private WorkRecord stored() throws IOException {
+        return Files.exists(file) ? new WorkRecord(Files.readString(file)) : WorkRecord.EMPTY;
+    }
+
     private void save(Optional<Work> now) throws IOException {
         if (now.isPresent()) {
-            AtomicFiles.write(
-                    file,
-                    JSON.writeValueAsBytes(new GenerationView(Optional.empty(), now).fields()),
-                    AtomicFiles.PRIVATE_FILE);
+            AtomicFiles.write(file, stored().with(now.get()).text(), AtomicFiles.PRIVATE_FILE);
         } else if (Files.deleteIfExists(file)) {
             AtomicFiles.sync(file.getParent());
         }

@@ -149,8 +149,7 @@ public final class Upgrade {
                     .orElseThrow()
                     .lostSlots()
                     .contains(slot.getFileName().toString())) {
-                Installation.apply(
-                        "move", slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
+                Journal.Verb.MOVE.apply(slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
             }
         }
         // If the upgrade is aborted, the archive and the slots need all WAL that they needed before.
@@ -182,9 +181,9 @@ public final class Upgrade {
             if (!link.endsWith(NewData.WAL)) {
                 Path beside = NewData.sibling(NewData.target(link), NewData.SUFFIX);
                 for (Path part : NewData.ownPart(data.directory(), NewData.target(link))) {
-                    Installation.apply("move", part, beside.resolve(part.getFileName()));
+                    Journal.Verb.MOVE.apply(part, beside.resolve(part.getFileName()));
                 }
-                Installation.apply("link", link, beside);
+                Journal.Verb.LINK.apply(link, beside);
             }
         }
         return shared;
@@ -231,12 +230,10 @@ public final class Upgrade {
             new RecoveryServer(List.of(), programs, directory, directory, 0, Map.of())
                     .stop(directory.equals(data.live()) ? "fast" : "immediate");
         }
-        Installation.apply(
-                "keep",
-                data.live().resolve("global/pg_control.old"),
-                data.live().resolve("global/pg_control"));
+        Journal.Verb.KEEP.apply(
+                data.live().resolve("global/pg_control.old"), data.live().resolve("global/pg_control"));
         for (Path slot : NewData.list(data.live().resolve(HIDDEN_SLOTS))) {
-            Installation.apply("move", slot, data.live().resolve("pg_replslot").resolve(slot.getFileName()));
+            Journal.Verb.MOVE.apply(slot, data.live().resolve("pg_replslot").resolve(slot.getFileName()));
         }
         Files.deleteIfExists(data.live().resolve(HIDDEN_SLOTS));
         // It has a script that deletes the data directory, which will then have the new data.

@@ -3,7 +3,6 @@ package org.pgregent.operations.generation;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.io.IOException;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
@@ -111,11 +110,11 @@ class NewDataTest {
             Files.writeString(data.directory().resolve(name), "new");
         }
         Installation installation = new Installation(data, root.resolve("journals"));
-        List<List<String>> lines = installation.plan(".former-1", true);
+        List<Journal.Step> lines = installation.plan(".former-1", true);
         assertThat(lines).hasSize(13);
-        write("journals/unfinished", new ObjectMapper().writeValueAsString(lines));
-        for (List<String> line : lines.subList(0, done)) {
-            Installation.apply(line.get(0), Path.of(line.get(1)), Path.of(line.get(2)));
+        write("journals/unfinished", Journal.FORMAT.text(new Journal(lines)));
+        for (Journal.Step line : lines.subList(0, done)) {
+            line.apply();
         }
 
         installation.run(1, true);
@@ -131,6 +130,16 @@ class NewDataTest {
         assertThat(installation.formerData())
                 .map(path -> path.getFileName().toString())
                 .containsExactly("data.former-1", "wal.former-1", "space.former-1");
+    }
+
+    @Test
+    void aJournalWithAnUnknownVerbMovesNothing() throws Exception {
+        Installation installation = new Installation(data, root.resolve("journals"));
+        String journal = Journal.FORMAT.text(new Journal(installation.plan(".former-1", false)));
+        write("journals/unfinished", journal.replace("\"link\"", "\"verify\""));
+
+        assertThatThrownBy(() -> installation.run(1, false)).hasMessageContaining("install the latest version");
+        assertThat(root.resolve("data/global/pg_control")).hasContent("former");
     }
 
     @Test
