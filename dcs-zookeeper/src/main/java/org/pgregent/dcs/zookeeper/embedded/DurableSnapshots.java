@@ -4,6 +4,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.zookeeper.server.DataTree;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
@@ -13,6 +14,8 @@ import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
  * power failure in the first half minute of a quorum would thus leave no server that can start.
  */
 final class DurableSnapshots extends FileTxnSnapLog {
+
+    private volatile boolean closed;
 
     DurableSnapshots(File logDir, File dataDir) throws IOException {
         super(logDir, dataDir);
@@ -27,5 +30,24 @@ final class DurableSnapshots extends FileTxnSnapLog {
             }
         }
         return snapshot;
+    }
+
+    /**
+     * A server calls this while it shuts down, and tolerates only an IOException. Any other would end every attempt to shut it
+     * down, so that it could never be restarted.
+     */
+    @Override
+    public long fastForwardFromEdits(DataTree tree, Map<Long, Integer> sessions, PlayBackListener listener)
+            throws IOException {
+        if (closed) {
+            throw new IOException("the transaction log is closed");
+        }
+        return super.fastForwardFromEdits(tree, sessions, listener);
+    }
+
+    @Override
+    public void close() throws IOException {
+        closed = true;
+        super.close();
     }
 }
