@@ -63,10 +63,6 @@
       <artifactId>pgregent-pg-adapter</artifactId>
     </dependency>
     <dependency>
-      <groupId>org.pgregent</groupId>
-      <artifactId>pgregent-rest-api</artifactId>
-    </dependency>
-    <dependency>
       <groupId>org.yaml</groupId>
       <artifactId>snakeyaml</artifactId>
     </dependency>

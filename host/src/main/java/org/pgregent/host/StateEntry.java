@@ -56,6 +56,8 @@ public enum StateEntry {
     BACKUP("backup"),
     /** The times of the last backup, drill and gap in the archive. */
     BACKUP_RECORDS("backup-records"),
+    /** The running and the recent operations of the administration API. */
+    OPERATIONS("operations.json"),
     /** The configuration and the log of the included PgBouncer. */
     POOLER("pooler"),
     /** It exists while this node takes part in a restore or an upgrade of the cluster. */

@@ -26,6 +26,9 @@ import org.eclipse.jetty.server.HttpConfiguration;
 import org.eclipse.jetty.server.Request;
 import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.config.RestConfig;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.host.net.RateLimit;
@@ -53,6 +56,11 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
     private final ExecutorService node = threads("rest-node");
     private final ExecutorService failsafe = threads("rest-failsafe");
+
+    private final ExecutorService admin = threads("rest-admin");
+
+    /** Other agents wait for these in their lane ADMIN, so they must not share its threads. */
+    private final ExecutorService peers = threads("rest-peer");
 
     private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
     private volatile Map<String, String> headers;
@@ -145,11 +153,19 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                         route == Route.TOPOLOGY
                                 ? api.regentApi().topology()
                                 : api.regentApi().events());
+            case ADMIN -> administer(exchange);
             case CHANGE, FAILSAFE -> {
                 exchange.request.addIdleTimeoutListener(timeout -> false);
                 exchange.answerOn(route.lane == Route.Lane.CHANGE ? changes : failsafe, () -> change(exchange));
             }
         }
+    }
+
+    private void administer(Exchange exchange) {
+        Map<String, String> query = RestApi.query(exchange.request.getHttpURI().getQuery());
+        exchange.request.addIdleTimeoutListener(timeout -> false);
+        exchange.answerOn(query.containsKey(Call.ONLY_PARAMETER) ? peers : admin, () -> api.admin()
+                .answer(exchange.request.getMethod(), exchange.path(), query, exchange::body));
     }
 
     /** Browsers send this header when they open a page. Accept is no evidence: some health checks also ask for HTML. */
@@ -203,6 +219,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         health.shutdownNow();
         node.shutdownNow();
         failsafe.shutdownNow();
+        admin.shutdownNow();
+        peers.shutdownNow();
     }
 
     private interface Work {
@@ -268,20 +286,22 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             }
         }
 
-        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. Backups and restores are polled, and log their own work. */
+        /** Changes and rejected logins are logged. Anyone can cause a rejection, so those have a rate limit. */
         private Level levelOf(Reply reply) {
             boolean changes = MODIFYING_METHODS.contains(request.getMethod());
-            boolean rejected = reply.status() == 403
-                    || reply.status() == 401
-                            && (changes || caller.authorization().isPresent())
-                    || changes && (reply.status() == 501 || onlyFailsafe && reply.status() == 503);
-            return (rejected
-                            ? rejections.tryAcquire(caller.from())
-                            : changes
-                                    && !Set.of(Route.BACKUP.path, Route.GENERATION.path)
-                                            .contains(path()))
-                    ? Level.INFO
-                    : Level.DEBUG;
+            boolean rejected =
+                    switch (reply.status()) {
+                        case 403 -> true;
+                        case 401 -> changes || caller.authorization().isPresent();
+                        case 501 -> changes;
+                        case 503 -> changes && onlyFailsafe;
+                        default -> false;
+                    };
+            if (rejected) {
+                return rejections.tryAcquire(caller.from()) ? Level.INFO : Level.DEBUG;
+            }
+            boolean isOneOfMany = path().equals(PeerEndpoints.NEW_DATA.path());
+            return changes && !isOneOfMany ? Level.INFO : Level.DEBUG;
         }
 
         Optional<String> body() throws IOException {
@@ -302,7 +322,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             }
         }
 
-        void send(Reply reply) {
+        void send(Reply answer) {
+            boolean typed =
+                    path().startsWith(Endpoint.PREFIX) && Set.of("GET", "POST").contains(request.getMethod());
+            Reply reply = typed ? AdminApi.asProblem(answer) : answer;
             connections.awaitClient(connection());
             response.setStatus(reply.status());
             reply.headers().forEach((name, value) -> response.getHeaders().put(name, value));

@@ -25,15 +25,8 @@ final class ChangeApi {
     private final HandoverApi handovers;
     private final ConfigApi configuration;
     private final OperationsApi operations;
-    private final Map<Route, RestApi.Report> reports;
 
-    ChangeApi(
-            AccessControl access,
-            HandoverApi handovers,
-            ConfigApi configuration,
-            OperationsApi operations,
-            Map<Route, RestApi.Report> reports) {
-        this.reports = reports;
+    ChangeApi(AccessControl access, HandoverApi handovers, ConfigApi configuration, OperationsApi operations) {
         this.operations = operations;
         this.access = access;
         this.handovers = handovers;
@@ -81,10 +74,7 @@ final class ChangeApi {
             case FAILSAFE -> operations.failsafe(fields);
             case SIGTERM -> Reply.text(202, "shutdown scheduled");
             case CITUS, MPP -> Reply.text(200, "OK");
-            default ->
-                reports.containsKey(route)
-                        ? Reply.json(200, reports.get(route).of(fields))
-                        : Reply.unsupported(route.method);
+            default -> Reply.unsupported(route.method);
         };
     }
 }

@@ -8,6 +8,11 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.FailedException;
+import org.pgregent.admin.model.NewLeader;
+import org.pgregent.admin.model.OutcomeUnknownException;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Conversions;
 import org.pgregent.core.model.DrainKey;
@@ -49,7 +54,7 @@ public final class HandoverApi {
         }
     }
 
-    private enum Kind {
+    enum Kind {
         SWITCHOVER("switchover", "Switchover", "switched over", "Switched over"),
         FAILOVER("failover", "Failover", "failed over", "Failed over");
 
@@ -65,6 +70,10 @@ public final class HandoverApi {
             this.doneTitle = doneTitle;
         }
     }
+
+    /** A request that has passed the checks, with what they have seen. */
+    record Admitted(
+            Kind kind, FailoverRequest request, ClusterView cluster, Settings settings, List<PeerAnswer> answers) {}
 
     private final ClusterOperations operations;
     private final Duration shortestTtl;
@@ -97,14 +106,29 @@ public final class HandoverApi {
             return Reply.text(503, "the DCS did not answer");
         }
         try {
-            return submit(kind, new FailoverRequest(leader, candidate, scheduled, drain, acceptsLoss), cluster.get());
+            Admitted admitted =
+                    admit(kind, new FailoverRequest(leader, candidate, scheduled, drain, acceptsLoss), cluster.get());
+            if (scheduled.isPresent()) {
+                write(admitted.request());
+                return Reply.text(202, "Switchover scheduled");
+            }
+            return Reply.text(200, carryOut(admitted).summary());
         } catch (Refused refused) {
             return Reply.text(refused.status, String.valueOf(refused.getMessage()));
+        } catch (AdminException e) {
+            return Reply.text(503, String.valueOf(e.getMessage()));
         }
     }
 
-    private Reply submit(Kind requestedKind, FailoverRequest request, ClusterView cluster)
-            throws Refused, InterruptedException {
+    Admitted admit(FailoverRequest request, ClusterView cluster) throws RefusedException {
+        try {
+            return admit(request.isSwitchover() ? Kind.SWITCHOVER : Kind.FAILOVER, request, cluster);
+        } catch (Refused refused) {
+            throw new RefusedException(String.valueOf(refused.getMessage()));
+        }
+    }
+
+    private Admitted admit(Kind requestedKind, FailoverRequest request, ClusterView cluster) throws Refused {
         Settings settings =
                 Settings.from(cluster.config().map(Versioned::value).orElse(new DynamicConfig(Map.of())), shortestTtl);
         Optional<String> at = checkRequest(requestedKind, request, settings.paused());
@@ -120,12 +144,26 @@ public final class HandoverApi {
         List<PeerAnswer> answers = at.isEmpty() ? checkCluster(kind, request, cluster) : List.of();
         FailoverRequest submitted =
                 new FailoverRequest(request.leader(), request.candidate(), at, request.drain(), request.acceptsLoss());
+        return new Admitted(kind, submitted, cluster, settings, answers);
+    }
+
+    NewLeader carryOut(Admitted admitted) throws AdminException, InterruptedException {
         Instant requested = operations.wall();
-        refuseIf(!operations.writeFailoverRequest(submitted), 503, "failed to write failover key into DCS");
+        write(admitted.request());
+        return await(
+                admitted.kind(),
+                admitted.request(),
+                requested,
+                admitted.cluster(),
+                admitted.settings(),
+                admitted.answers());
+    }
+
+    private void write(FailoverRequest request) throws OutcomeUnknownException {
+        if (!operations.writeFailoverRequest(request)) {
+            throw new OutcomeUnknownException("failed to write failover key into DCS", Optional.empty());
+        }
         operations.wake();
-        return at.isPresent()
-                ? Reply.text(202, "Switchover scheduled")
-                : await(kind, submitted, requested, cluster, settings, answers);
     }
 
     private static void refuseIf(boolean condition, int status, String text) throws Refused {
@@ -264,14 +302,14 @@ public final class HandoverApi {
     }
 
     /** Polls the DCS until the leader changes, the request is dropped or the wait times out, and reports the result. */
-    private Reply await(
+    private NewLeader await(
             Kind kind,
             FailoverRequest submitted,
             Instant requested,
             ClusterView before,
             Settings settings,
             List<PeerAnswer> answers)
-            throws InterruptedException {
+            throws AdminException, InterruptedException {
         long seconds = 2 * Math.max(10, settings.loopWait().toSeconds());
         boolean drained = false;
         for (long second = 0; second < seconds; second++) {
@@ -287,8 +325,8 @@ public final class HandoverApi {
             if (leader.isPresent() && !leader.equals(leader(before))) {
                 boolean isRequestedCandidate =
                         submitted.candidate().map(leader.get()::equals).orElse(true);
-                return Reply.text(
-                        200,
+                return new NewLeader(
+                        leader.get(),
                         (isRequestedCandidate
                                         ? "Successfully %s to \"%s\"".formatted(kind.done, leader.get())
                                         : "%s to \"%s\" instead of \"%s\""
@@ -302,19 +340,16 @@ public final class HandoverApi {
                             c -> c.failover().map(r -> r.value().isEmpty()).orElse(true))
                     .orElse(false);
             if (cleared && leader.equals(leader(before)) && leader.isPresent()) {
-                return Reply.text(
-                        503,
-                        kind.title + " failed"
-                                + operations
-                                        .refusalSince(requested)
-                                        .map(why -> ": " + why)
-                                        .orElse(""));
+                throw new FailedException(kind.title + " failed"
+                        + operations
+                                .refusalSince(requested)
+                                .map(why -> ": " + why)
+                                .orElse(""));
             }
         }
-        return Reply.text(
-                503,
-                "%s status unknown after %d seconds; operation may still be in progress"
-                        .formatted(kind.title, seconds));
+        throw new OutcomeUnknownException(
+                "%s status unknown after %d seconds; operation may still be in progress".formatted(kind.title, seconds),
+                Optional.empty());
     }
 
     Reply cancel() {

@@ -25,6 +25,7 @@ import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.operations.dispatch.Handlers;
 import org.pgregent.operations.health.Finding;
 import org.pgregent.rest.metrics.Meters;
 import org.pgregent.rest.status.NodeStatus;
@@ -82,7 +83,7 @@ public final class RestApi {
         }
     }
 
-    /** Builds a JSON document from the parameters or the body of a request. It may block if the route's lane allows that. */
+    /** Builds a JSON document from the parameters of a request. It may block if the route's lane allows that. */
     public interface Report {
         Map<String, Object> of(Map<String, ?> request);
     }
@@ -99,6 +100,7 @@ public final class RestApi {
     private final long startedNanos;
     private final AccessControl access;
     private final ChangeApi changes;
+    private final AdminApi admin;
     private final RegentApi regentApi;
     private final Map<Route, Report> reports;
     private volatile ClusterView lastRead = ClusterView.UNKNOWN;
@@ -110,6 +112,7 @@ public final class RestApi {
             Dcs dcs,
             Postgres postgres,
             Map<Route, Report> reports,
+            Handlers handlers,
             Supplier<List<Finding>> findings,
             Clock clock,
             HandoverApi handovers,
@@ -127,7 +130,8 @@ public final class RestApi {
                 access,
                 meters,
                 cycle -> status(Optional.of(cycle), cycle.node().postgres()));
-        this.changes = new ChangeApi(access, handovers, configuration, operations, reports);
+        this.changes = new ChangeApi(access, handovers, configuration, operations);
+        this.admin = new AdminApi(local.name(), handlers, access);
         this.reports = reports;
         this.local = local;
         this.board = board;
@@ -144,6 +148,15 @@ public final class RestApi {
 
     void reconfigure(RestConfig config) {
         access.reconfigure(config.accessRules(), clientCertificates(config));
+    }
+
+    AdminApi admin() {
+        return admin;
+    }
+
+    /** Whether a caller needs a password or a client certificate to change the cluster. */
+    public boolean requiresAuthentication() {
+        return access.requiresAuthentication();
     }
 
     ChangeApi changes() {
@@ -231,12 +244,13 @@ public final class RestApi {
                     PATCH_CONFIG,
                     PUT_CONFIG,
                     CHECK_CONFIG,
-                    BACKUP,
-                    GENERATION,
+                    ADMIN_READ,
+                    ADMIN_CHANGE,
                     FAILSAFE,
                     SIGTERM,
                     CITUS,
-                    MPP -> throw new IllegalArgumentException(route + " is served by an EventHub or by ChangeApi");
+                    MPP ->
+                throw new IllegalArgumentException(route + " is served by an EventHub, by ChangeApi or by AdminApi");
             case HEALTH_CHECK -> {
                 NodeStatus node = status();
                 yield Reply.json(HealthRules.status(path, query, node), StatusJson.of(node, LogBacklog.now()));

@@ -2,6 +2,7 @@ package org.pgregent.rest;
 
 import java.util.Optional;
 import java.util.stream.Stream;
+import org.pgregent.admin.protocol.Endpoint;
 import org.pgregent.operations.health.Health;
 
 /**
@@ -41,9 +42,9 @@ public enum Route {
     RELOAD("POST", "/reload", Access.ADMINISTRATOR, Lane.CHANGE),
     PATCH_CONFIG("PATCH", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
     PUT_CONFIG("PUT", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
-    CHECK_CONFIG("POST", "/regent/check-config", Access.ADMINISTRATOR, Lane.CHANGE),
-    BACKUP("POST", "/regent/backup", Access.AUTHENTICATED, Lane.CHANGE),
-    GENERATION("POST", GenerationApi.PATH, Access.AUTHENTICATED, Lane.CHANGE),
+    CHECK_CONFIG("POST", "/regent/check-config", Access.ADMINISTRATOR, Lane.ADMIN),
+    ADMIN_READ("GET", Endpoint.PREFIX + "*", Access.ADMINISTRATOR, Lane.ADMIN),
+    ADMIN_CHANGE("POST", Endpoint.PREFIX + "*", Access.ADMINISTRATOR, Lane.ADMIN),
     FAILSAFE("POST", "/failsafe", Access.PRIMARY, Lane.FAILSAFE),
     SIGTERM("POST", "/sigterm", Access.ADMINISTRATOR, Lane.CHANGE),
     CITUS("POST", "/citus", Access.ADMINISTRATOR, Lane.CHANGE),
@@ -81,6 +82,8 @@ public enum Route {
         NODE,
         /** It blocks until the operation has ended. */
         CHANGE,
+        /** {@link AdminApi} serves it. It may wait for the repository or for other members. */
+        ADMIN,
         /** The calling primary demotes itself if the response is late. */
         FAILSAFE;
 
@@ -106,8 +109,9 @@ public enum Route {
     static Optional<Route> of(String method, String path) {
         String first = path.replaceFirst("(?s)(/[^/]*).*", "$1");
         boolean own = first.equals("/regent");
+        String pattern = path.startsWith(Endpoint.PREFIX) ? Endpoint.PREFIX + "*" : path;
         return Stream.of(values())
-                .filter(route -> route.method.equals(method) && route.path.equals(own ? path : first))
+                .filter(route -> route.method.equals(method) && route.path.equals(own ? pattern : first))
                 .findFirst()
                 .or(() -> switch (method) {
                     case "GET" -> Optional.of(!own ? HEALTH_CHECK : StatusPage.contains(path) ? PAGE : UNKNOWN);

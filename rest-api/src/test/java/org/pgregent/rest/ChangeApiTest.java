@@ -50,8 +50,7 @@ class ChangeApiTest {
                         ClientCertificates.NONE),
                 new HandoverApi(operations, Duration.ofSeconds(20)),
                 new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
-                new OperationsApi(node),
-                Map.of());
+                new OperationsApi(node));
     }
 
     private static InetAddress address(String text) throws IOException {

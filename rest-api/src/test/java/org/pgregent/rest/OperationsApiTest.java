@@ -37,8 +37,7 @@ class OperationsApiTest {
                         new ClusterLayout(FakeClusterOperations.BASE),
                         Duration.ofSeconds(20),
                         () -> {}),
-                new OperationsApi(node),
-                Map.of());
+                new OperationsApi(node));
         Reply reply = api.change(method, path, InetAddress.getLoopbackAddress(), Optional.empty(), () -> body);
         return reply.status() + " " + reply.body();
     }

@@ -34,6 +34,7 @@ import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.host.tls.TlsFiles;
+import org.pgregent.operations.dispatch.Handlers;
 import org.pgregent.rest.metrics.Meters;
 
 /** Test fixture for one node's REST API: an in-memory DCS holding a captured Patroni cluster, and a fake PostgreSQL. */
@@ -45,6 +46,7 @@ public final class RestFixture {
     final MemoryDcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
     final AtomicInteger wakes = new AtomicInteger();
     final SystemClock clock = new SystemClock();
+    final Handlers handlers = new Handlers();
     final StatusBoard board = new StatusBoard();
     PostgresView postgres = Statuses.primary().postgres();
 
@@ -132,6 +134,7 @@ public final class RestFixture {
                 dcs,
                 fakePostgres,
                 Map.of(Route.DRAIN, request -> Map.of()),
+                handlers,
                 List::of,
                 clock,
                 HandoverApi.over(

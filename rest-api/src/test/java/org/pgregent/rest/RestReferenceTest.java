@@ -79,10 +79,8 @@ class RestReferenceTest {
 
             case LOGS ->
                 "The last `lines` of the agent's log, or of `?of=postgres` or `?of=pooler`. `?after=` takes the `cursor` of the previous response.";
-            case BACKUP ->
-                "Serves `regentctl backup` and `restore`, and gives new members the keys of the repository. Its format is internal.";
-            case GENERATION ->
-                "Requests, shows and cancels the replacement of the cluster's data, and gives members the new files. Its format is internal.";
+            case ADMIN_READ -> "The queries of the [administration API](api-reference.md).";
+            case ADMIN_CHANGE -> "Its actions. Those for backups, restores and upgrades also need a password.";
             case CHECK_CONFIG ->
                 "Returns the `errors` that this node finds in the proposed `parameters` and `pooler`. It changes nothing.";
             case DRAIN ->

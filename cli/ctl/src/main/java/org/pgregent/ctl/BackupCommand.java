@@ -1,26 +1,18 @@
 package org.pgregent.ctl;
 
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.TreeMap;
-import java.util.UUID;
+import org.pgregent.admin.Admin;
+import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.BackupList;
-import org.pgregent.core.cluster.Json;
-import org.pgregent.core.model.DynamicConfig;
-import org.pgregent.core.model.DynamicPatch;
-import org.pgregent.ctl.client.Cluster;
-import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.admin.model.BackupRequest;
+import org.pgregent.admin.model.BackupTaken;
+import org.pgregent.admin.model.DrillRequest;
+import org.pgregent.admin.model.EnableBackups;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.RepositoryStatus;
+import org.pgregent.admin.model.Result;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RepositoryOptions;
-import org.pgregent.ctl.rollout.RestartedServers;
-import org.pgregent.ctl.rollout.Rollout;
-import org.pgregent.pg.config.BackupSettings;
-import org.pgregent.pg.config.WhenDiskFull;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -42,7 +34,7 @@ import picocli.CommandLine.Parameters;
             "  regentctl backup list",
             "  regentctl backup verify"
         })
-final class BackupCommand extends CtlCommand {
+final class BackupCommand extends AdminCommand {
 
     private enum Action {
         enable,
@@ -95,230 +87,69 @@ final class BackupCommand extends CtlCommand {
     private boolean force;
 
     @Override
-    int run() throws CtlException {
-        ClusterState state = lastKnownState(name);
-        List<Member> members = state.leaderFirst();
-        if (members.isEmpty()) {
-            throw new CtlException("the cluster has no members: see 'regentctl health'");
-        }
-        switch (action) {
-            case enable -> enable(cluster(name), state);
-            case now -> BackupAgent.leader(this, state).run("backup", Map.of("full", full));
-            case list -> {
-                BackupAgent agent = new BackupAgent(this, members.get(0));
-                BackupListing.lines(agent.ask("list", BackupList.class)).forEach(terminal()::println);
-                BackupTrust.of(agent).printNotes();
-            }
-            case verify -> {
-                String standby = members.get(Math.min(1, members.size() - 1)).name();
-                BackupAgent agent = BackupAgent.named(this, state, member.orElse(standby));
-                agent.run("verify", BackupTrust.of(agent).confirmRestore(Optional.empty()));
-            }
-            case trust -> trust(cluster(name), state);
-            case disable -> disable(cluster(name), state);
-        }
-        return 0;
+    Object perform() throws CtlException, AdminException, InterruptedException {
+        Admin admin = admin(lastKnownState(name));
+        return switch (action) {
+            case enable -> enable(admin);
+            case now -> backUp(admin, full);
+            case list -> list(admin);
+            case verify -> show(admin.drill(new DrillRequest(member, acceptsUntrusted(admin, Optional.empty()))));
+            case trust -> trust(admin);
+            case disable -> disable(admin);
+        };
     }
 
-    private void enable(Cluster cluster, ClusterState state) throws CtlException {
-        if (keep.filter(days -> !days.matches("[1-9]\\d{0,3}d?")).isPresent()) {
+    private Result enable(Admin admin) throws CtlException, AdminException, InterruptedException {
+        if (keep.isPresent() && !keep.get().matches("[1-9]\\d{0,3}d?")) {
             throw new CtlException("--keep " + keep.get() + " is invalid: use a number of days, such as 14d");
-        } else if (state.paused()
-                || !BackupAgent.leader(this, state).member().role().equals("leader")) {
-            throw new CtlException("backups cannot be enabled in a standby cluster or while the cluster is paused");
-        } else if (repository.hasSecrets(location) && !connector().config().flag("restapi.verify_members")) {
-            throw new CtlException(
-                    "the agents send the repository's keys to each other: set up TLS with restapi.verify_members on every node first, and use a node's configuration");
         }
-        Optional<BackupSettings> former = settings(cluster);
-        String id = "r" + Long.toHexString(new SecureRandom().nextLong());
-        int days = keep.map(text -> Integer.valueOf(text.replace("d", "")))
-                .or(() -> former.map(BackupSettings::keepDays))
-                .orElse(14);
-        Map<String, Object> present = cluster.config()
-                .map(config -> new DynamicConfig(new DynamicConfig(config.document()).section("postgresql"))
-                        .section(BackupSettings.KEY))
-                .orElse(Map.of());
-        boolean same = location.equals(present.get("repo"));
-        Map<String, Object> section = new TreeMap<>(Map.of("id", id, "repo", location, "keep_days", days));
-        Optional<String> owner = BackupSettings.ownerIn(present);
-        // A cluster that began its backups before repositories had owners keeps its repository without one.
-        if (owner.isPresent() || !same || takeOver) {
-            section.put(BackupSettings.OWNER, owner.orElseGet(() -> UUID.randomUUID()
-                    .toString()));
+        if (repository.hasSecrets(location) && !connector().config().flag("restapi.verify_members")) {
+            throw new CtlException("the agents send the repository's keys to each other: set up TLS with"
+                    + " restapi.verify_members on every node first, and use a node's configuration");
         }
-        Map<String, Object> request = Map.of(
-                BackupSettings.KEY, section, "options", repository.lines(location, true, terminal(), environment()));
+        EnableBackups request = new EnableBackups(
+                repository.access(location, true, terminal(), environment()),
+                keep.map(days -> Integer.valueOf(days.replace("d", ""))),
+                takeOver);
+        return carryOut(admin, review(admin.planEnableBackups(request)), "Continue?", force);
+    }
 
-        BackupTrust trust = BackupTrust.of(this, cluster);
-        if (former.isPresent() && !same && trust.isTrusted()) {
-            confirm("The nodes will forget the present repository, with its keys and passphrase.");
-        }
-        List<Member> toRestart;
+    /** A full backup waits for any other that is running, which may be a differential one. */
+    private BackupTaken backUp(Admin admin, boolean copyAll) throws AdminException, InterruptedException {
         try {
-            toRestart = prepare(
-                    state,
-                    request,
-                    former.isPresent(),
-                    !same || days < former.orElseThrow().keepDays());
-        } catch (CtlException e) {
-            forget(state, id);
-            throw new CtlException(e.getMessage() + "\nThe cluster is unchanged");
-        }
-        // The agents replace this archive_command. On a node that runs Patroni, it must not discard WAL.
-        patch(
-                cluster,
-                Map.of(
-                        BackupSettings.KEY,
-                        trust.enabling(section, state),
-                        "parameters",
-                        Json.ordered("archive_mode", "on", "archive_command", "false", "archive_library", null)));
-        awaitRepository(state, id, same || trust.isTrusted() ? former : Optional.empty());
-        if (!toRestart.isEmpty() && state.members().stream().anyMatch(each -> !each.leads() && each.mayLead())) {
-            new Rollout(new RestartedServers(cluster, connector().api(), state.members(), toRestart, true), terminal())
-                    .run(Duration.ofMinutes(2), Duration.ofMillis(250));
-        } else if (!toRestart.isEmpty()) {
-            throw new CtlException(
-                    "no standby could take over during a restart. Run 'regentctl restart' when it suits you; the first backup follows by itself");
-        }
-
-        BackupAgent.leader(this, cluster.state()).run("backup", Map.of());
-        terminal()
-                .println("Backups are enabled: one every day, and WAL at least every minute, kept for " + days
-                        + " days. 'regentctl health' watches them.");
-        Map<String, Object> document =
-                cluster.config().map(Cluster.SharedConfig::document).orElse(Map.of());
-        terminal()
-                .println(WhenDiskFull.of(new DynamicConfig(document).section("postgresql"))
-                        .consequence());
-    }
-
-    /** Has every node try the repository, and returns those that need a restart. */
-    private List<Member> prepare(ClusterState state, Map<String, Object> request, boolean enabled, boolean mayExpire)
-            throws CtlException {
-        List<Member> toRestart = new ArrayList<>();
-        boolean hasOtherOwner = false;
-        for (Member each : state.leaderFirst()) {
-            Map<String, Object> found = tryRepository(each, request);
-            terminal().println(each.name() + " reaches the repository.");
-            if (each.leads() && Boolean.TRUE.equals(found.get("has_other_owner"))) {
-                confirmTakeOver(state);
-                hasOtherOwner = true;
-            }
-            if (each.leads() && !enabled && Boolean.TRUE.equals(found.get("has_archive"))) {
-                confirm("The cluster already archives WAL. That archive will get no more of it.");
-            }
-            if (each.leads() && mayExpire && Boolean.TRUE.equals(found.get("has_backups"))) {
-                confirm("The repository has backups. Those that --keep does not need will be deleted.");
-            }
-            if (Boolean.TRUE.equals(found.get("needs_restart"))) {
-                toRestart.add(each);
-            }
-        }
-        if (!toRestart.isEmpty()) {
-            confirm("archive_mode needs a rolling restart of " + MemberSelection.names(toRestart)
-                    + ", with a switchover.");
-        }
-        if (hasOtherOwner) {
-            BackupAgent.leader(this, state).ask("take-over", request);
-        }
-        return toRestart;
-    }
-
-    private Map<String, Object> tryRepository(Member node, Map<String, Object> request) throws CtlException {
-        try {
-            return new BackupAgent(this, node).ask("prepare", request);
-        } catch (CtlException e) {
-            throw new CtlException(e.getMessage()
-                    + "\nEvery node needs pgBackRest, and must reach the same repository as the user postgres.");
+            return show(admin.backup(new BackupRequest(copyAll)));
+        } catch (RefusedException e) {
+            show(admin.operation(e.problem().operation().orElseThrow(() -> e)));
+            return show(admin.backup(new BackupRequest(copyAll)));
         }
     }
 
-    private void confirmTakeOver(ClusterState state) throws CtlException {
-        if (!takeOver) {
-            throw new CtlException(location + " has the backups of another cluster: use a new path."
-                    + " If that cluster is gone for good and this one replaces it, add --take-over.");
+    private BackupList list(Admin admin) throws AdminException, InterruptedException {
+        BackupList backups = admin.backups();
+        BackupListing.lines(backups).forEach(terminal()::println);
+        RepositoryStatus status = admin.repository();
+        if (!status.trusted()) {
+            say("WARNING: this repository is not trusted; see 'regentctl health'.");
         }
-        terminal()
-                .println(location
-                        + " BELONGS TO ANOTHER CLUSTER, which will take no more backups. Its backups will expire,"
-                        + " and 'regent init --from-backup' will restore this cluster instead.");
-        terminal().println("The disks of that cluster's machines have the repository's keys. " + BackupSettings.RISK);
-        terminal()
-                .println("If a disk may be stolen, stop here: revoke its access, and use a new path,"
-                        + " new keys and a new passphrase.");
-        new GenerationDialog(this, state).confirmName();
+        for (String former : status.former()) {
+            say("For earlier times, which are not trusted: regentctl restore --from " + former + " --to TIME");
+        }
+        return backups;
     }
 
-    private void trust(Cluster cluster, ClusterState state) throws CtlException {
-        BackupSettings settings = settings(cluster)
-                .orElseThrow(() -> new CtlException("backups are not enabled: run 'regentctl backup enable'"));
-        if (settings.trusted()) {
-            terminal().println("The repository is already trusted.");
-            return;
+    private Result trust(Admin admin) throws CtlException, AdminException, InterruptedException {
+        RepositoryStatus status = admin.repository();
+        if (status.id().isPresent() && status.trusted()) {
+            return say("The repository is already trusted.");
         }
-        confirm("Drills and clones will restore from the repository again. " + BackupSettings.RISK);
-        patch(cluster, Map.of(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, true)));
-        terminal().println("The repository is trusted.");
-        BackupAgent.leader(this, state).run("backup", Map.of("full", true));
+        carryOut(admin, review(admin.planTrustRepository()), "Continue?", force);
+        return backUp(admin, true);
     }
 
-    private void disable(Cluster cluster, ClusterState state) throws CtlException {
-        Optional<BackupSettings> former = settings(cluster);
-        if (former.isPresent()) {
-            BackupTrust trust = BackupTrust.of(this, cluster);
-            confirm("Later commits will be in no backup"
-                    + (trust.isTrusted() ? ", and the nodes forget the repository's keys and passphrase." : "."));
-            patch(
-                    cluster,
-                    Json.ordered(
-                            BackupSettings.KEY,
-                            trust.disabling(),
-                            "parameters",
-                            Map.of("archive_command", BackupSettings.NO_ARCHIVE)));
-            awaitRepository(state, "", trust.isTrusted() ? former : Optional.empty());
+    private Result disable(Admin admin) throws CtlException, AdminException, InterruptedException {
+        if (admin.repository().id().isEmpty()) {
+            return say("Backups are already disabled.");
         }
-        terminal().println("Backups are disabled. Nothing was deleted from the repository.");
-    }
-
-    private void awaitRepository(ClusterState state, String id, Optional<BackupSettings> former) throws CtlException {
-        for (Member each : state.members()) {
-            new BackupAgent(this, each).awaitRepository(id);
-        }
-        former.ifPresent(old -> forget(state, old.id()));
-    }
-
-    private void forget(ClusterState state, String id) {
-        for (Member each : state.members()) {
-            try {
-                new BackupAgent(this, each).ask("forget", Map.of(BackupSettings.KEY, Map.of("id", id)));
-            } catch (CtlException e) {
-                terminal()
-                        .printError("Warning: the unused file backup/" + id
-                                + ".conf may remain in the state directory of " + each.name() + ".");
-            }
-        }
-    }
-
-    private void confirm(String consequence) throws CtlException {
-        if (!force && !terminal().confirm(consequence + " Continue?")) {
-            throw new CtlException.Aborted();
-        }
-    }
-
-    private static Optional<BackupSettings> settings(Cluster cluster) throws CtlException {
-        return cluster.config()
-                .flatMap(config -> BackupSettings.of(new DynamicConfig(config.document()).section("postgresql")));
-    }
-
-    private static void patch(Cluster cluster, Map<String, Object> postgresql) throws CtlException {
-        Cluster.SharedConfig before =
-                cluster.config().orElseThrow(() -> new CtlException("the cluster has no configuration yet"));
-        if (!cluster.updateConfig(
-                before,
-                DynamicPatch.applied(new DynamicConfig(before.document()), Map.of("postgresql", postgresql))
-                        .document())) {
-            throw new CtlException("the configuration was changed meanwhile: repeat this command");
-        }
+        return carryOut(admin, review(admin.planDisableBackups()), "Continue?", force);
     }
 }

@@ -6,7 +6,7 @@ import java.util.Optional;
 import org.pgregent.admin.model.BackupList;
 import org.pgregent.admin.model.BackupList.Ending;
 import org.pgregent.admin.model.BackupList.Range;
-import org.pgregent.core.model.WalEnd;
+import org.pgregent.admin.model.DataReplaced;
 
 /** Puts the content of a repository into words. */
 final class BackupListing {
@@ -52,7 +52,7 @@ final class BackupListing {
     }
 
     /** Says how a replacement of the cluster's data is undone, given the last record of the replaced primary. */
-    static String wayBack(List<Range> ranges, Optional<WalEnd> shutdown) {
+    static String wayBack(List<Range> ranges, Optional<DataReplaced.WalPosition> shutdown) {
         for (Range range : ranges) {
             if (shutdown.isPresent() && endsAt(range, shutdown.get())) {
                 // The label keeps the command's meaning after a major upgrade, when the timelines begin again.
@@ -64,8 +64,7 @@ final class BackupListing {
                 + "'regentctl backup list' shows what the archive has.";
     }
 
-    private static boolean endsAt(Range range, WalEnd shutdown) {
-        return range.timeline() == shutdown.timeline().number()
-                && range.endLsn() + SEGMENT_HEADER_BYTES == shutdown.position().bytes();
+    private static boolean endsAt(Range range, DataReplaced.WalPosition shutdown) {
+        return range.timeline() == shutdown.timeline() && range.endLsn() + SEGMENT_HEADER_BYTES == shutdown.lsn();
     }
 }

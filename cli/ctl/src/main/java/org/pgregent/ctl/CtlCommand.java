@@ -1,10 +1,13 @@
 package org.pgregent.ctl;
 
+import java.net.URI;
 import java.net.UnixDomainSocketAddress;
 import java.nio.channels.Channels;
 import java.nio.channels.SocketChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.temporal.ChronoUnit;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -14,14 +17,24 @@ import java.util.concurrent.Executor;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.pgregent.admin.Admin;
+import org.pgregent.admin.Operation;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Result;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
+import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.host.StateEntry;
+import org.pgregent.host.net.RestRequests;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ParentCommand;
@@ -54,7 +67,7 @@ abstract class CtlCommand implements Callable<Integer> {
     private Optional<Integer> group = Optional.empty();
 
     @Override
-    public final Integer call() throws CtlException {
+    public final Integer call() throws CtlException, AdminException, InterruptedException {
         if (group.isPresent() && connector().apiUrl().isPresent()) {
             throw new CtlException("--group and --api-url are mutually exclusive options: a member reports only its own"
                     + " Citus group. Omit --group, or specify the DCS with -c or --dcs-url");
@@ -62,7 +75,7 @@ abstract class CtlCommand implements Callable<Integer> {
         return run();
     }
 
-    abstract int run() throws CtlException;
+    abstract int run() throws CtlException, AdminException, InterruptedException;
 
     Terminal terminal() {
         return ctl.terminal();
@@ -93,6 +106,45 @@ abstract class CtlCommand implements Callable<Integer> {
                 .or(() -> config.text("restapi.listen"))
                 .filter(address -> configured)
                 .map(address -> (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
+    }
+
+    /** Returns a client that asks this node's agent first, and the leader last, which is the most likely to be busy or lost. */
+    Admin admin(ClusterState state) throws CtlException {
+        Optional<String> own = connector().config().text("name");
+        Comparator<Member> order = Comparator.comparing((Member member) -> !own.equals(Optional.of(member.name())))
+                .thenComparing(Member::leads);
+        List<URI> agents = Stream.concat(
+                        connector().apiUrl().flatMap(RestRequests::baseOf).stream(),
+                        state.members().stream().sorted(order).flatMap(member -> member.api().stream()))
+                .distinct()
+                .map(URI::create)
+                .toList();
+        if (agents.isEmpty()) {
+            throw new CtlException("the cluster has no members: see 'regentctl health'");
+        }
+        return Admin.builder(agents).build(connector().api().transport());
+    }
+
+    /** Shows the progress of an operation, and returns its result. */
+    <R extends Result> R follow(Operation<R> operation) throws AdminException, InterruptedException {
+        OperationStatus status = operation.lastStatus();
+        if (status.kind() != OperationKind.PLAN && status.isRunning()) {
+            terminal()
+                    .println("%s running the %s as operation %s. Ctrl-C stops only this display."
+                            .formatted(
+                                    status.member().map(name -> name + " is").orElse("The agents are"),
+                                    status.kind().description(),
+                                    status.id()));
+        }
+        Consumer<String> display = status.kind() == OperationKind.PLAN ? terminal()::printError : terminal()::println;
+        return operation.onProgress(step -> display.accept("  " + step)).await(ChronoUnit.FOREVER.getDuration());
+    }
+
+    /** Follows an operation, and prints its result. */
+    <R extends Result> R show(Operation<R> operation) throws AdminException, InterruptedException {
+        R result = follow(operation);
+        terminal().println(result.summary());
+        return result;
     }
 
     Cluster cluster(Optional<String> name) throws CtlException {

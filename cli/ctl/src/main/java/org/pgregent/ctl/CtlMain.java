@@ -3,9 +3,12 @@ package org.pgregent.ctl;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.OutcomeUnknownException;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
 import org.pgregent.config.source.ConfigSource;
@@ -19,6 +22,7 @@ import org.pgregent.host.net.RestRequests;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Help.Ansi;
+import picocli.CommandLine.Model.UsageMessageSpec;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.ScopeType;
 
@@ -45,45 +49,41 @@ import picocli.CommandLine.ScopeType;
             "To get help on a command:                 regentctl switchover --help",
             "To enable shell completion:               source <(regentctl completion bash)",
             "",
-            "Exit codes: 0 success, 1 error or not confirmed, 2 invalid command line. If a member refuses a request,",
-            "regentctl prints 'Failed: ...' and exits with 0, like patronictl, so scripts must check the output."
+            "Exit codes: 0 success, 1 error or not confirmed, 2 invalid command line. If a member refuses one of",
+            "patronictl's commands, regentctl also prints 'Failed: ...' and exits with 0, so scripts must check the output."
         })
 public final class CtlMain {
 
+    private record Group(String heading, List<String> commands) {}
+
     /** The subcommands, in the order in which {@code --help} lists them. */
-    private static final List<String> COMMANDS = List.of(
-            "list",
-            "topology",
-            "watch",
-            "health",
-            "page",
-            "logs",
-            "explain",
-            "history",
-            "version",
-            "dsn",
-            "query",
-            "switchover",
-            "failover",
-            "pause",
-            "resume",
-            "restart",
-            "reload",
-            "reinit",
-            "rollout",
-            "flush",
-            "show-config",
-            "edit-config",
-            "pooler",
-            "backup",
-            "restore",
-            "upgrade",
-            "remove",
-            "remove-node",
-            "demote-cluster",
-            "promote-cluster",
-            "check",
-            "completion");
+    private static final List<Group> GROUPS = List.of(
+            new Group(
+                    "See what is happening",
+                    List.of(
+                            "list",
+                            "topology",
+                            "watch",
+                            "health",
+                            "operations",
+                            "page",
+                            "logs",
+                            "explain",
+                            "history",
+                            "version")),
+            new Group("Connect", List.of("dsn", "query", "pooler")),
+            new Group(
+                    "Change the primary, or restart",
+                    List.of("switchover", "failover", "pause", "resume", "restart", "reinit", "rollout", "flush")),
+            new Group("Configure", List.of("show-config", "edit-config", "reload", "check")),
+            new Group("Back up, restore and upgrade", List.of("backup", "restore", "upgrade")),
+            new Group(
+                    "Remove nodes, or move between sites",
+                    List.of("remove-node", "remove", "demote-cluster", "promote-cluster")),
+            new Group("Set up the shell", List.of("completion")));
+
+    private static final List<String> COMMANDS =
+            GROUPS.stream().flatMap(group -> group.commands().stream()).toList();
 
     private static final String DEFAULT_FILE = ".config/patroni/patronictl.yaml";
 
@@ -184,12 +184,26 @@ public final class CtlMain {
             // patronictl's restart requires CLUSTER. A default makes it optional for our own option only.
             model.setDefaultValueProvider(argument -> argument.paramLabel().equals("CLUSTER") ? "" : null);
         }
+        model.getHelpSectionMap().remove(UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING);
+        model.getHelpSectionMap().put(UsageMessageSpec.SECTION_KEY_COMMAND_LIST, CtlMain::groupedCommands);
         model.setOut(Terminal.writer(terminal.out()));
         model.setErr(Terminal.writer(terminal.err()));
         model.setColorScheme(CommandLine.Help.defaultColorScheme(terminal.isInteractive() ? Ansi.AUTO : Ansi.OFF));
         model.setParameterExceptionHandler(new UsageErrorHandler(terminal));
         model.setExecutionExceptionHandler((failure, command, parsed) -> reportFailure(failure));
         return model;
+    }
+
+    private static String groupedCommands(CommandLine.Help help) {
+        StringBuilder text = new StringBuilder();
+        for (Group group : GROUPS) {
+            Map<String, CommandLine.Help> commands = new LinkedHashMap<>(help.subcommands());
+            commands.keySet().retainAll(group.commands());
+            if (!commands.isEmpty()) {
+                text.append("\n" + group.heading() + ":\n" + help.commandList(commands));
+            }
+        }
+        return text.toString();
     }
 
     private static Object command(String name) {
@@ -202,6 +216,7 @@ public final class CtlMain {
             case "version" -> new VersionCommand();
             case "watch" -> new WatchCommand();
             case "health" -> new HealthCommand();
+            case "operations" -> new OperationsCommand();
             case "page" -> new PageCommand();
             case "logs" -> new LogsCommand();
             case "pooler" -> new PoolerCommand();
@@ -234,7 +249,11 @@ public final class CtlMain {
     private int reportFailure(Exception failure) {
         if (failure instanceof CtlException.Aborted) {
             terminal.printError(failure.getMessage());
-        } else if (failure instanceof CtlException) {
+        } else if (failure instanceof OutcomeUnknownException unknown) {
+            terminal.printError("Error: the outcome is unknown: " + unknown.getMessage());
+            terminal.printError("To find out, run 'regentctl operations"
+                    + unknown.problem().operation().map(id -> " --follow " + id).orElse("") + "'.");
+        } else if (failure instanceof CtlException || failure instanceof AdminException) {
             terminal.printError("Error: " + failure.getMessage());
         } else {
             failure.printStackTrace(terminal.err());

@@ -37,6 +37,8 @@ final class CtlWarmUp {
                     + "], \"scope\": \"warm\"}",
             "/patroni",
             "{\"database_system_identifier\": \"1\", \"patroni\": {\"version\": \"1\"}}",
+            "/regent/health",
+            "{\"state\": \"OK\", \"summary\": \"\", \"forecast\": \"\", \"status\": \"ok\"}",
             "/config",
             "{\"ttl\": 30}",
             "/history",
@@ -70,6 +72,7 @@ final class CtlWarmUp {
                 List.of("--api-url", url, "show-config"),
                 List.of("--api-url", url, "explain"),
                 List.of("--api-url", url, "health"),
+                List.of("--api-url", url, "backup", "now"),
                 List.of("--nonsense"))) {
             CtlMain.run(command.toArray(String[]::new));
         }

@@ -3,8 +3,6 @@ package org.pgregent.ctl;
 import java.nio.file.Files;
 import java.time.Duration;
 import java.util.List;
-import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -13,6 +11,13 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Matcher;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.HealthReport;
+import org.pgregent.admin.protocol.AgentClient;
+import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.Endpoint.Empty;
+import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.config.ServerList;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
@@ -56,46 +61,33 @@ final class HealthCommand extends CtlCommand {
             description = "The output format: ${COMPLETION-CANDIDATES}")
     private Output format = Output.text;
 
-    private final CompletableFuture<Map<String, Object>> answer = new CompletableFuture<>();
+    private final CompletableFuture<HealthReport> answer = new CompletableFuture<>();
     private final List<String> failures = new CopyOnWriteArrayList<>();
     private final Set<String> expired = new ConcurrentSkipListSet<>();
 
     @Override
     int run() throws CtlException {
-        Map<String, Object> report = report();
+        HealthReport report = report();
         if (format == Output.json) {
-            terminal().println(Json.spaced(report));
+            terminal().println(Json.spaced(ApiJson.fields(report)));
         } else {
-            terminal().println(headline(report));
-            terminal().println(report.get("forecast") + ".");
+            terminal().println(report.headline());
+            terminal().println(report.forecast() + ".");
             // The headline has the first problem.
-            problems(report).stream()
-                    .skip("OK".equals(report.get("state")) ? 0 : 1)
-                    .forEach(terminal()::println);
+            report.problems().stream()
+                    .skip(report.state() == HealthReport.State.OK ? 0 : 1)
+                    .forEach(each ->
+                            terminal().println(each.severity() + ": " + each.problem() + ". " + each.remedy() + "."));
         }
-        return "OK".equals(report.get("state")) ? 0 : "DEGRADED".equals(report.get("state")) ? 1 : 2;
-    }
-
-    static String headline(Map<String, Object> report) {
-        return report.get("state") + ": " + report.get("summary") + ".";
-    }
-
-    private static List<String> problems(Map<String, Object> report) {
-        return (report.get("problems") instanceof List<?> all ? all : List.of())
-                .stream()
-                        .flatMap(each -> each instanceof Map<?, ?> problem
-                                ? Stream.of("%s: %s. %s."
-                                        .formatted(
-                                                String.valueOf(problem.get("severity"))
-                                                        .toUpperCase(Locale.ROOT),
-                                                problem.get("problem"),
-                                                problem.get("remedy")))
-                                : Stream.empty())
-                        .toList();
+        return switch (report.state()) {
+            case OK -> 0;
+            case DEGRADED -> 1;
+            case DOWN, UNKNOWN -> 2;
+        };
     }
 
     /** Returns the first answer of any agent. */
-    private Map<String, Object> report() {
+    private HealthReport report() {
         try {
             Optional<String> nearest = nearestAgent(name);
             CompletableFuture<Void> first = askAll(nearest.stream().toList());
@@ -114,17 +106,8 @@ final class HealthCommand extends CtlCommand {
                         true,
                         "no agent answers, so no node is known to accept writes",
                         "Start the agents, or name one with --api-url");
-        return answer.getNow(Map.of(
-                "state",
-                "UNKNOWN",
-                "summary",
-                unknown.problem() + ". " + unknown.remedy(),
-                "forecast",
-                failures.isEmpty() ? "The cluster has no members" : String.join("; ", failures),
-                "status",
-                "critical",
-                "problems",
-                List.of(unknown.toJson())));
+        String why = failures.isEmpty() ? "The cluster has no members" : String.join("; ", failures);
+        return answer.getNow(HealthReport.of(HealthReport.State.UNKNOWN, unknown.published(), why, Optional.empty()));
     }
 
     /** The machines of 'regent init' all use the same port, so their agents can be found without a quorum. */
@@ -155,8 +138,9 @@ final class HealthCommand extends CtlCommand {
 
     private void ask(String url) {
         try {
-            answer.complete(connector().api().regent(url, "health", "forecast", TIMEOUT));
-        } catch (CtlException e) {
+            answer.complete(new AgentClient(connector().api().transport(), url, url)
+                    .send(Endpoints.HEALTH, Call.of(new Empty()), TIMEOUT));
+        } catch (CtlException | AdminException | InterruptedException e) {
             if (CertificateDates.isExpiry(e)) {
                 expired.add(url.replaceAll("^https://|:\\d+/?$", ""));
             }

@@ -79,7 +79,7 @@ final class ListCommand extends CtlCommand {
                 Map<String, Object> report =
                         connector().api().regent(agent.get(), "health", "forecast", MemberApi.SHORT_TIMEOUT);
                 if (!"OK".equals(report.get("state"))) {
-                    terminal().printError(HealthCommand.headline(report));
+                    terminal().printError(report.get("state") + ": " + report.get("summary") + ".");
                 }
             }
         } catch (CtlException e) {

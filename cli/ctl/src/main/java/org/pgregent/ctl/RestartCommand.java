@@ -6,7 +6,15 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.regex.Pattern;
+import org.pgregent.admin.Operation;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.ClusterMembers;
+import org.pgregent.admin.model.Completed;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.RestartRequest;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.ScheduledTime;
 import org.pgregent.core.model.Settings;
@@ -19,9 +27,9 @@ import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
 import org.pgregent.ctl.console.ScheduleParser;
-import org.pgregent.ctl.rollout.RestartedServers;
-import org.pgregent.ctl.rollout.Rollout;
 import org.pgregent.host.net.FailureMessages;
+import org.pgregent.operations.maintenance.MemberListing;
+import org.pgregent.operations.maintenance.RestartedServers;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -43,8 +51,11 @@ import picocli.CommandLine.Option;
 final class RestartCommand extends CtlCommand {
 
     static final String ROLLING = "--rolling";
-    private static final Duration STEP_TIMEOUT = Duration.ofMinutes(2);
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
+
+    /** A member runs Patroni, or the agents do not accept each other's requests. */
+    private static final Set<Reason> AGENTS_CANNOT =
+            Set.of(Reason.UNSUPPORTED, Reason.FORBIDDEN, Reason.UNAUTHENTICATED);
 
     @Mixin
     private MemberSelection selection = new MemberSelection();
@@ -86,7 +97,7 @@ final class RestartCommand extends CtlCommand {
     private boolean rolling;
 
     @Override
-    int run() throws CtlException {
+    int run() throws CtlException, AdminException, InterruptedException {
         if (rolling && (any || scheduled.isPresent() || version.isPresent() || timeout.isPresent())) {
             throw new CtlException("--rolling cannot be combined with --any, --scheduled, --pg-version or --timeout");
         }
@@ -124,14 +135,15 @@ final class RestartCommand extends CtlCommand {
         return exit;
     }
 
-    private int restartRolling(Cluster cluster, ClusterState state, List<Member> chosen) throws CtlException {
-        if (state.paused()) {
-            throw new CtlException("the cluster is paused: run 'regentctl resume' first");
+    private int restartRolling(Cluster cluster, ClusterState state, List<Member> chosen)
+            throws CtlException, AdminException, InterruptedException {
+        if (chosen.isEmpty()) {
+            terminal().println("None of the selected members has a pending restart.");
+            return 0;
         }
-        if (chosen.stream().anyMatch(Member::leads)
-                && state.members().stream().noneMatch(member -> !member.leads() && member.mayLead())) {
-            throw new CtlException("no standby could take over: omit --rolling to restart the primary in place");
-        }
+        RestartRequest request =
+                new RestartRequest(chosen.stream().map(Member::name).toList(), false, noDrain);
+        RestartedServers.admit(members(state), request);
         DynamicConfig config = new DynamicConfig(
                 cluster.config().map(Cluster.SharedConfig::document).orElse(Map.of()));
         SyncSettings sync = Settings.from(config, Duration.ofSeconds(1)).sync();
@@ -144,17 +156,41 @@ final class RestartCommand extends CtlCommand {
                             "Warning: synchronous_mode_strict is on and there is no second synchronous standby, so commits wait whenever the standby is down. If it does not start again, they wait until you repair it or turn that mode off.");
         }
         confirm(chosen, Optional.empty());
-        RestartedServers servers = new RestartedServers(cluster, connector().api(), state.members(), chosen, !noDrain);
-        new Rollout(servers, terminal()).run(STEP_TIMEOUT, Duration.ofMillis(250));
-        List<String> left = servers.stillPending().stream()
-                .filter(name -> chosen.stream().anyMatch(member -> member.name().equals(name)))
-                .toList();
-        if (!left.isEmpty()) {
-            throw new CtlException(
-                    "a restart is still pending on " + String.join(", ", left)
-                            + ". A lower limit, such as max_connections, takes effect on a standby only after it has on the primary: restart the primary without --rolling, then the standbys");
+        Operation<Completed> restart;
+        try {
+            restart = admin(state).rollingRestart(request);
+        } catch (RefusedException e) {
+            if (!AGENTS_CANNOT.contains(e.reason())) {
+                throw e;
+            }
+            terminal().printError("Note: this command directs the restart itself, so let it run. " + e.getMessage());
+            restartFromHere(cluster, request);
+            return 0;
         }
+        show(restart);
         return 0;
+    }
+
+    private void restartFromHere(Cluster cluster, RestartRequest request)
+            throws CtlException, AdminException, InterruptedException {
+        RestartedServers.Roster roster = () -> {
+            try {
+                return members(cluster.state());
+            } catch (CtlException e) {
+                throw new RefusedException(Reason.UNAVAILABLE, String.valueOf(e.getMessage()));
+            }
+        };
+        terminal()
+                .println(new RestartedServers(roster, connector().api().transport(), request)
+                        .restart(terminal()::println)
+                        .summary());
+    }
+
+    private static ClusterMembers members(ClusterState state) {
+        return MemberListing.of(
+                state.scope(),
+                state.paused(),
+                state.members().stream().map(Member::fields).toList());
     }
 
     private Optional<ScheduledTime> time() throws CtlException {

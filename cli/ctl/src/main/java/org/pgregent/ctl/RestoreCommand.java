@@ -1,19 +1,24 @@
 package org.pgregent.ctl;
 
-import java.util.HashMap;
+import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Stream;
+import org.pgregent.admin.Admin;
+import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.BackupList;
-import org.pgregent.admin.model.RestoredContent;
-import org.pgregent.admin.protocol.ApiJson;
-import org.pgregent.core.model.GenerationKey;
-import org.pgregent.core.model.GenerationRequest;
+import org.pgregent.admin.model.Copy;
+import org.pgregent.admin.model.CopyRequest;
+import org.pgregent.admin.model.DataReplaced;
+import org.pgregent.admin.model.FailedException;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.ReplaceRequest;
+import org.pgregent.admin.model.Result;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.RestoreOptions;
+import org.pgregent.pg.config.BackupSettings;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -32,7 +37,7 @@ import picocli.CommandLine.Parameters;
             "  regentctl restore --discard",
             "  regentctl restore --replace-cluster"
         })
-final class RestoreCommand extends CtlCommand {
+final class RestoreCommand extends AdminCommand {
 
     @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
@@ -51,8 +56,8 @@ final class RestoreCommand extends CtlCommand {
 
     @Option(
             names = "--replace-cluster",
-            description =
-                    "Replace the data of all nodes with the copy, after asking for the cluster's name. Each node keeps its former data, so it needs room for both.")
+            description = "Replace the data of all nodes with the copy, after asking for the cluster's name."
+                    + " Each node keeps its old data directory, so it needs room for both.")
     private boolean replace;
 
     @Option(
@@ -60,10 +65,12 @@ final class RestoreCommand extends CtlCommand {
             description = "With --replace-cluster: disconnect clients instead of waiting for their transactions.")
     private boolean noDrain;
 
-    @Option(names = "--cancel", description = "Abort a replacement that is not committed yet.")
+    @Option(names = "--cancel", description = "Abort a replacement before its point of no return.")
     private boolean cancel;
 
-    @Option(names = "--discard-former", description = "Delete the data that a replacement has set aside, on all nodes.")
+    @Option(
+            names = "--discard-former",
+            description = "Delete the old data directories that a replacement has set aside, on all nodes.")
     private boolean discardFormer;
 
     @Option(
@@ -72,112 +79,99 @@ final class RestoreCommand extends CtlCommand {
     private Optional<String> member = Optional.empty();
 
     @Override
-    int run() throws CtlException {
-        if (Stream.of((target.hasTime() || replace) && !cancel, cancel, discard, discardFormer)
-                        .filter(given -> given)
-                        .count()
-                != 1) {
+    Object perform() throws CtlException, AdminException, InterruptedException {
+        boolean restores = target.hasTime() || replace;
+        if (Collections.frequency(List.of(restores && !cancel, cancel, discard, discardFormer), true) != 1) {
             throw new CtlException(
                     "specify one of --to TIME, --discard, --replace-cluster, --cancel and --discard-former");
         }
-        if ((target.isGiven() || from.isPresent()) && !target.hasTime()) {
+        boolean refinesTime = target.isGiven() || from.isPresent();
+        if (refinesTime && !target.hasTime()) {
             throw new CtlException("--from, --set, --timeline and --accept-gap need --to TIME or --to latest");
         }
         ClusterState state = lastKnownState(name);
-        GenerationDialog dialog = new GenerationDialog(this, state);
+        Admin admin = admin(state);
         if (cancel) {
-            dialog.cancel();
+            return cancelChange(admin);
         } else if (discardFormer) {
-            dialog.discardFormer(false);
+            return discardOldData(admin, false);
         } else if (discard) {
-            agent(state).run("discard", Map.of());
+            return show(admin.discardCopy(node(state)));
         } else if (replace) {
-            replace(dialog, agent(state));
-        } else {
-            restore(agent(state));
-            explain(state, agent(state));
+            return replace(admin, node(state));
         }
-        return 0;
+        Copy copy = restore(admin, node(state));
+        explain(state, copy);
+        return copy;
     }
 
-    private BackupAgent agent(ClusterState state) throws CtlException {
+    private String node(ClusterState state) throws CtlException {
         Optional<String> own = connector().config().text("name").filter(node -> state.member(node)
                 .isPresent());
-        Optional<String> chosen = member.or(() -> own);
-        return chosen.isPresent() ? BackupAgent.named(this, state, chosen.get()) : BackupAgent.leader(this, state);
+        return member.or(() -> own)
+                .or(() -> state.leader().map(Member::name))
+                .orElseThrow(() -> new CtlException("the cluster has no leader: name a node with --member"));
     }
 
-    private void restore(BackupAgent agent) throws CtlException {
-        Map<String, Object> request = new HashMap<>(Map.of("target", ApiJson.fields(target.request(terminal()))));
-        request.putAll(BackupTrust.of(agent).confirmRestore(from));
-        agent.run("restore", request);
+    private Copy restore(Admin admin, String node) throws CtlException, AdminException, InterruptedException {
+        return show(admin.restoreCopy(
+                new CopyRequest(target.request(terminal()), Optional.of(node), from, acceptsUntrusted(admin, from))));
+    }
+
+    private Result replace(Admin admin, String node) throws CtlException, AdminException, InterruptedException {
+        Optional<OperationStatus> running = admin.generation()
+                .running()
+                .filter(change -> change.kind() == OperationKind.REPLACE_CLUSTER)
+                .filter(change -> change.cancelable() || !target.hasTime());
+        Result result = running.isPresent() ? resume(admin, node, running.get()) : begin(admin, node);
+        say("When you no longer need the old data directories, run 'regentctl restore --discard-former'.");
+        say("New commits can be restored only from the next backup on.");
+        if (result instanceof DataReplaced replaced) {
+            say(BackupListing.wayBack(ranges(admin), replaced.replacedEnd()));
+        }
+        try {
+            show(admin.backup());
+        } catch (AdminException e) {
+            throw new FailedException("the cluster runs on the restored data, but has no new backup: " + e.getMessage()
+                    + ". Run 'regentctl backup now'");
+        }
+        return result;
+    }
+
+    private Result begin(Admin admin, String node) throws CtlException, AdminException, InterruptedException {
+        if (target.hasTime()) {
+            restore(admin, node);
+        } else {
+            acceptsUntrusted(admin, from);
+        }
+        return carryOut(
+                admin,
+                review(admin.planReplaceCluster(new ReplaceRequest(Optional.of(node), noDrain))),
+                "Continue?",
+                false);
     }
 
     /** An operator who has interrupted the command to correct the time must not get the first one. */
-    private void requireSameTime(BackupAgent agent) throws CtlException {
-        if (!agent.ask("copy", RestoredContent.class).target().equals(target.request(terminal()))) {
-            throw new CtlException(
-                    "the cluster is already being replaced with another copy: abort that with --cancel, or follow it without --to");
+    private Result resume(Admin admin, String node, OperationStatus running)
+            throws CtlException, AdminException, InterruptedException {
+        if (target.hasTime() && !admin.copy(node).content().target().equals(target.request(terminal()))) {
+            throw new CtlException("the cluster is already being replaced with another copy:"
+                    + " abort that with --cancel, or follow it without --to");
         }
-    }
-
-    private void replace(GenerationDialog dialog, BackupAgent agent) throws CtlException {
-        GenerationKey key = GenerationDialog.key(dialog.askAny("status"));
-        if (!key.isUnderWay()
-                || key.kind() != GenerationRequest.Kind.RESTORE
-                || target.hasTime() && !key.isUndecided()) {
-            List<Member> members = dialog.requireAbleMembers();
-            if (target.hasTime()) {
-                restore(agent);
-            } else {
-                BackupTrust.of(agent).confirmRestore(from);
-            }
-            RestoredContent content = agent.ask("copy", RestoredContent.class);
-            if (!target.hasTime()) {
-                terminal().println(content.describe("The copy"));
-            }
-            terminal()
-                    .println("ALL COMMITS AFTER " + content.asOf() + " WILL DISAPPEAR from the cluster "
-                            + dialog.state().scope() + ", and so will later changes of users and passwords.");
-            terminal()
-                    .println(
-                            "Replication slots are created again, and a standby cluster must be cloned again. The configuration stays, and the former data is kept on each node.");
-            dialog.warnOfPlainTransfer();
-            dialog.confirmName();
-            Object highest = agent.ask("timeline", Map.of()).getOrDefault("highest", 0);
-            if (!agent.ask("copy", RestoredContent.class).equals(content)) {
-                throw new CtlException("somebody has restored another copy meanwhile. Nothing was changed");
-            }
-            key = GenerationDialog.key(dialog.ask(
-                    agent.member(),
-                    "restore",
-                    dialog.withMembers(members, Map.of("drain", !noDrain, "highest_timeline", highest))));
-        } else if (target.hasTime()) {
-            requireSameTime(agent);
-        }
-        GenerationKey done = dialog.follow(key);
-        terminal()
-                .println(
-                        "The cluster runs on the restored data. When you no longer need the former data, run 'regentctl restore --discard-former'.");
-        terminal().println("New commits can be restored only from the next backup on.");
-        BackupAgent leader = BackupAgent.leader(this, lastKnownState(name));
-        terminal()
-                .println(BackupListing.wayBack(
-                        ranges(leader), done.progress().checkpoint().map(GenerationKey.Checkpoint::at)));
-        leader.run("backup", Map.of());
+        return show(admin.operation(running.id()));
     }
 
     /** The cluster is replaced already, so a failure must not make the operator repeat the command. */
-    private List<BackupList.Range> ranges(BackupAgent leader) {
+    private List<BackupList.Range> ranges(Admin admin) throws InterruptedException {
         try {
-            return leader.ask("list", BackupList.class).ranges();
-        } catch (CtlException e) {
+            return admin.backups().ranges();
+        } catch (AdminException e) {
             terminal().printError("Warning: the repository could not be listed; 'regentctl backup list' says why.");
             return List.of();
         }
     }
 
-    private void explain(ClusterState state, BackupAgent agent) throws CtlException {
+    private void explain(ClusterState state, Copy copy) {
         // Loading a table runs its owner's functions, so a superuser must not do that.
         String primary = state.leader()
                 .map(leader -> "-h " + leader.host().orElse("PRIMARY") + " -p " + leader.port())
@@ -187,7 +181,6 @@ final class RestoreCommand extends CtlCommand {
                   Connect:            sudo -u postgres psql %s DATABASE
                   Copy a table back:  sudo -u postgres pg_dump %2$s -t TABLE DATABASE | psql -1 -v ON_ERROR_STOP=1 %s -U OWNER DATABASE
                   Or use it for all:  sudo regentctl restore --replace-cluster
-                  Remove the copy:    sudo regentctl restore --discard""".formatted(
-                        agent.member().name(), agent.ask("jobs", Map.of()).get("connection"), primary));
+                  Remove the copy:    sudo regentctl restore --discard""".formatted(copy.member(), BackupSettings.quoted(copy.clientOptions()), primary));
     }
 }

@@ -4,10 +4,12 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.Completed;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.rollout.KubectlStatefulSet;
-import org.pgregent.ctl.rollout.Nodes;
-import org.pgregent.ctl.rollout.Rollout;
+import org.pgregent.operations.maintenance.Nodes;
+import org.pgregent.operations.maintenance.Rollout;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -49,7 +51,7 @@ final class RolloutCommand extends CtlCommand {
     private boolean force;
 
     @Override
-    int run() throws CtlException {
+    int run() throws CtlException, AdminException, InterruptedException {
         List<String> kubectl = new ArrayList<>(List.of("kubectl"));
         namespace.ifPresent(value -> kubectl.add("--namespace=" + value));
         context.ifPresent(value -> kubectl.add("--context=" + value));
@@ -64,7 +66,9 @@ final class RolloutCommand extends CtlCommand {
                         .confirm("Are you sure you want to replace the pods " + String.join(", ", outdated) + "?")) {
             throw new CtlException("Aborting rollout");
         }
-        new Rollout(set, terminal()).run(Duration.ofSeconds(timeout), Duration.ofSeconds(2));
+        Completed result =
+                new Rollout(set, terminal()::println).run(Duration.ofSeconds(timeout), Duration.ofSeconds(2));
+        terminal().println(result.summary());
         return 0;
     }
 }

@@ -13,6 +13,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.admin.model.RestoredContent;
 import org.pgregent.config.schema.Secrets;
@@ -26,6 +27,7 @@ import org.pgregent.ctl.console.RestoreOptions;
 import org.pgregent.ctl.console.Terminal;
 import org.pgregent.operations.backup.BackupCatalog;
 import org.pgregent.operations.backup.RebuiltDatabase;
+import org.pgregent.operations.backup.RepositoryLines;
 import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.InheritedSettings;
 import org.pgregent.operations.provisioning.LocalMachine;
@@ -87,7 +89,13 @@ final class FromBackup {
                 Stream.concat(Stream.of("env", "-C", "/"), LocalMachine.postgres().prefix(List.of()).stream())
                         .toList(),
                 base.toAbsolutePath().resolve(".regent-restore"));
-        List<String> lines = options.repository.lines(options.location.orElseThrow(), false, terminal, System.getenv());
+        List<String> lines;
+        try {
+            lines = RepositoryLines.of(
+                    options.repository.access(options.location.orElseThrow(), false, terminal, System.getenv()));
+        } catch (RefusedException e) {
+            throw new CtlException(String.valueOf(e.getMessage()), e);
+        }
         Runtime.getRuntime().addShutdownHook(new Thread(this::remove));
         List<BackupCatalog> all = database.open(lines);
         BackupCatalog current = all.stream()

@@ -41,7 +41,7 @@ public final class ClusterJson {
                 .toList();
     }
 
-    private static boolean isPaused(ClusterView cluster) {
+    public static boolean isPaused(ClusterView cluster) {
         return configured(cluster, "pause").flatMap(Conversions::bool).orElse(false);
     }
 

@@ -68,6 +68,7 @@ class ArchitectureTest {
     private static final String GENERATION = OPERATIONS + ".generation";
     private static final String PROVISIONING = OPERATIONS + ".provisioning";
     private static final String DISPATCH = OPERATIONS + ".dispatch";
+    private static final String MAINTENANCE = OPERATIONS + ".maintenance";
     private static final String POOLER = OPERATIONS + ".pooler";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
@@ -84,22 +85,21 @@ class ArchitectureTest {
             // Packages of the modules in operations/.
             entry(PROVISIONING, List.of(CONFIG, SCHEMA, SOURCE, BACKUP)),
             entry(DISPATCH, List.of()),
-            entry(BACKUP, List.of(DISPATCH)),
+            entry(MAINTENANCE, List.of(DISPATCH, POOLER, CONFIG)),
+            entry(BACKUP, List.of(MAINTENANCE, DISPATCH)),
             entry(GENERATION, List.of(DISPATCH, BACKUP)),
             entry(POOLER, List.of()),
             entry(HEALTH, List.of(CONFIG, BACKUP, GENERATION, POOLER)),
             // Packages of the module rest-api.
             entry(STATUS, List.of(HEALTH)),
             entry(METRICS, List.of(STATUS, HEALTH, BACKUP)),
-            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH, GENERATION, POOLER)),
-            entry(REST_CLIENT, List.of(REST, STATUS, BACKUP)),
+            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH, DISPATCH, POOLER)),
+            entry(REST_CLIENT, List.of(REST, STATUS)),
             // Packages of the modules ctl and setup.
-            entry(CTL_CLIENT, List.of(CONFIG, SCHEMA, REST, REST_CLIENT)),
-            entry(CONSOLE, List.of(BACKUP, CTL_CLIENT, SCHEMA, SOURCE)),
-            entry(ROLLOUT, List.of(CTL_CLIENT, CONSOLE)),
-            entry(
-                    CTL,
-                    List.of(BACKUP, CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, REST, REST_CLIENT, HEALTH)),
+            entry(CTL_CLIENT, List.of(CONFIG, SCHEMA)),
+            entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE)),
+            entry(ROLLOUT, List.of(MAINTENANCE)),
+            entry(CTL, List.of(CTL_CLIENT, CONSOLE, ROLLOUT, CONFIG, SCHEMA, SOURCE, MAINTENANCE, HEALTH)),
             entry(
                     SETUP,
                     List.of(GENERATION, PROVISIONING, BACKUP, POOLER, CONFIG, SCHEMA, SOURCE, CTL_CLIENT, CONSOLE)),
@@ -107,6 +107,8 @@ class ArchitectureTest {
             entry(
                     RUN,
                     List.of(
+                            DISPATCH,
+                            MAINTENANCE,
                             BACKUP,
                             GENERATION,
                             POOLER,

@@ -29,9 +29,6 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     public static final String RISK = "Anyone who has its keys can have changed a backup or the WAL, and a restore then"
             + " runs that person's programs as the user postgres.";
 
-    /** The field of a request that says that the operator has confirmed a restore from an untrusted repository. */
-    public static final String ACCEPT_UNTRUSTED = "accept_untrusted";
-
     /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
     public static final String NO_ARCHIVE = "true";
 

@@ -1,6 +1,7 @@
 package org.pgregent.rest.client;
 
 import java.io.IOException;
+import java.net.ConnectException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -17,7 +18,10 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import javax.net.ssl.SSLException;
+import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.Transport;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
@@ -33,7 +37,6 @@ import org.pgregent.host.net.HttpClients;
 import org.pgregent.host.net.RestRequests;
 import org.pgregent.host.tls.ReloadingTls;
 import org.pgregent.host.tls.TlsFiles;
-import org.pgregent.rest.GenerationApi;
 import org.pgregent.rest.status.SyncStatus;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -44,8 +47,8 @@ public final class HttpPeers implements Peers {
     private static final Logger LOG = LoggerFactory.getLogger(HttpPeers.class);
     private static final int BODY_MAX = 1 << 17;
 
-    /** The limit for a piece of the data of a restore or an upgrade. */
-    private static final int PIECE_MAX = 1 << 20;
+    /** The limit for the administration API, which also carries the data of a restore or an upgrade. */
+    private static final int ADMIN_BODY_MAX = 2 << 20;
 
     private static final int LOGGED_MAX = 2000;
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
@@ -61,7 +64,7 @@ public final class HttpPeers implements Peers {
 
     /**
      * Creates the HTTP client. Unless restapi.verify_members is on, it accepts any certificate, as Patroni does, so an impostor could
-     * receive a password. The password is therefore sent only with POST requests, which require it.
+     * receive a password. The password is therefore sent only with the requests that require it.
      */
     private static TlsClient tlsClient(TlsFiles tlsFiles) throws IOException {
         HttpClient client = HttpClients.builder()
@@ -185,6 +188,28 @@ public final class HttpPeers implements Peers {
                 .orTimeout(timeout.toMillis(), TimeUnit.MILLISECONDS);
     }
 
+    /** Whether a member must prove its identity with a certificate. */
+    public boolean verifiesMembers() {
+        return tlsClient.tlsFiles().verify();
+    }
+
+    /** Returns the transport for the administration API. The password is sent only with requests that need it. */
+    public Transport transport(Supplier<Optional<String>> credentials) {
+        return (method, url, json, timeout) -> {
+            TlsClient now = tlsClient;
+            if (now.tlsFiles().verify() && !url.startsWith("https://")) {
+                throw new ConnectException("restapi.verify_members is on, so nothing is sent without TLS");
+            }
+            URI address = URI.create(url);
+            boolean needsPassword =
+                    method == Endpoint.Method.POST || address.getPath().startsWith(Endpoint.PREFIX);
+            HttpRequest.Builder request = RestRequests.withJson(
+                    method.name(), address, json, needsPassword ? credentials.get() : Optional.empty());
+            HttpResponse<String> response = HttpClients.send(now.client(), request, ADMIN_BODY_MAX, timeout);
+            return new Transport.Response(response.statusCode(), response.body());
+        };
+    }
+
     /** Sends a JSON POST request. The future completes or fails within the timeout. */
     CompletableFuture<HttpResponse<String>> post(
             String url, String json, Optional<String> credentials, Duration timeout) {
@@ -208,8 +233,8 @@ public final class HttpPeers implements Peers {
     /** Sends the request with a timeout that, unlike HttpClient's own, also covers reading the response body. */
     private static CompletableFuture<HttpResponse<String>> send(
             HttpClient client, HttpRequest request, Duration timeout) {
-        int maxBytes = request.uri().getPath().endsWith(GenerationApi.PATH) ? PIECE_MAX : BODY_MAX;
-        return send(client, request, head -> new BoundedBodySubscriber(maxBytes), timeout);
+
+        return send(client, request, head -> new BoundedBodySubscriber(BODY_MAX), timeout);
     }
 
     private static <T> CompletableFuture<HttpResponse<T>> send(

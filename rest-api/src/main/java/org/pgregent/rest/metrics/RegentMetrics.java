@@ -6,6 +6,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Function;
+import org.pgregent.admin.model.HealthProblem;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.MemberView;
@@ -72,7 +73,7 @@ public final class RegentMetrics {
         text.metric(health, "gauge", "Result of each health check on this node: 0 ok, 1 warning, 2 critical.");
         for (Finding.Check check : Finding.Check.values()) {
             int severity = source.findings().stream()
-                    .filter(finding -> finding.check() == check && finding.severity() != Finding.Severity.NOTICE)
+                    .filter(finding -> finding.check() == check && finding.severity() != HealthProblem.Severity.NOTICE)
                     .mapToInt(finding -> finding.critical() ? 2 : 1)
                     .max()
                     .orElse(0);

@@ -171,7 +171,7 @@ class RotationGuideIT {
         primary.await("! regentctl health", "repository is not trusted");
         assertThat(standby.start("regentctl restore --to latest", "n\n").exitsWith(1))
                 .contains("not trusted");
-        assertThat(standby.run("curl -sk -u regent:%s --json '{\"action\": \"verify\"}' https://%s:8008/regent/backup"
+        assertThat(standby.run("curl -sk -u regent:%s -X POST https://%s:8008/regent/v1/drills"
                         .formatted(secret(standby, "restapi"), standby.address)))
                 .contains("not confirmed");
         primary.run("regentctl reinit " + standby.name + " --force --wait");

@@ -1,6 +1,6 @@
 package org.pgregent.ctl.client;
 
-import java.io.IOException;
+import java.net.ConnectException;
 import java.util.Optional;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.schema.ConfigException;
@@ -35,7 +35,8 @@ public final class ClusterConnector implements AutoCloseable {
     private static MemberApi withTlsOnly(MemberApi api) {
         return (method, url, body, timeout) -> {
             if (!url.startsWith("https://")) {
-                throw new IOException(url + " does not use TLS, which restapi.verify_members or --api-url requires");
+                throw new ConnectException(
+                        url + " does not use TLS, which restapi.verify_members or --api-url requires");
             }
             return api.send(method, url, body, timeout);
         };

@@ -1,9 +1,12 @@
 package org.pgregent.ctl.client;
 
 import java.io.IOException;
+import java.net.ConnectException;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.Transport;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.host.net.FailureMessages;
 
@@ -65,5 +68,21 @@ public interface MemberApi {
         } catch (CtlException runsPatroni) {
             return Optional.empty();
         }
+    }
+
+    /** Returns the transport with which the administration API uses these credentials and certificates. */
+    default Transport transport() {
+        return (method, url, json, timeout) -> {
+            Optional<Map<String, Object>> body =
+                    json.isPresent() ? Optional.of(ApiJson.object(json.get())) : Optional.empty();
+            try {
+                Answer answer = send(method.name(), url, body, timeout);
+                return new Transport.Response(answer.status(), answer.body());
+            } catch (CtlException.Aborted e) {
+                throw new InterruptedException();
+            } catch (CtlException notSent) {
+                throw new ConnectException(notSent.getMessage());
+            }
+        };
     }
 }

@@ -83,6 +83,13 @@ public final class Terminal {
         }
     }
 
+    /** Returns a terminal that prints everything to standard error, so that standard output can carry JSON. */
+    public Terminal onErrorStream() {
+        Terminal other = new Terminal(in, err, err, interactive, clock);
+        other.beforeWaiting = beforeWaiting;
+        return other;
+    }
+
     public PrintStream out() {
         return out;
     }

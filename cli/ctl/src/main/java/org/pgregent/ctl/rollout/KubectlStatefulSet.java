@@ -10,9 +10,11 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
-import org.pgregent.ctl.client.CtlException;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.Subprocess;
+import org.pgregent.operations.maintenance.Nodes;
 
 /** Accesses a StatefulSet with kubectl. Commands for the agents run inside a pod, using that pod's credentials. */
 public final class KubectlStatefulSet implements Nodes {
@@ -33,14 +35,14 @@ public final class KubectlStatefulSet implements Nodes {
     }
 
     @Override
-    public List<Node> nodes() throws CtlException {
+    public List<Node> nodes() throws AdminException, InterruptedException {
         JsonNode set = json(run(List.of("get", "statefulset", name, "-o", "json")));
         if (!set.at("/spec/updateStrategy/type").asText().equals("OnDelete")) {
-            throw new CtlException("Kubernetes replaces the pods of " + name
+            throw new RefusedException("Kubernetes replaces the pods of " + name
                     + " automatically: set the StatefulSet's updateStrategy to OnDelete");
         }
         if (set.at("/spec/replicas").asInt() < 2) {
-            throw new CtlException(name + " has no second pod to switch over to: use kubectl delete pod");
+            throw new RefusedException(name + " has no second pod to switch over to: use kubectl delete pod");
         }
         long generation = set.at("/metadata/generation").asLong();
         if (set.at("/status/observedGeneration").asLong() < generation) {
@@ -56,7 +58,7 @@ public final class KubectlStatefulSet implements Nodes {
         return pods;
     }
 
-    private Node pod(String podName, String revision) throws CtlException {
+    private Node pod(String podName, String revision) throws AdminException, InterruptedException {
         JsonNode pod = json(run(List.of("get", "pod", podName, "--ignore-not-found", "-o", "json")));
         if (!pod.has("metadata") || pod.path("metadata").has("deletionTimestamp")) {
             return new Node(podName, false, false);
@@ -73,7 +75,7 @@ public final class KubectlStatefulSet implements Nodes {
     }
 
     @Override
-    public Members members(String pod) throws CtlException {
+    public Members members(String pod) throws AdminException, InterruptedException {
         boolean paused = ctl(pod, "show-config").lines().anyMatch("pause: true"::equals);
         Optional<String> leader = Optional.empty();
         Set<String> streaming = new HashSet<>();
@@ -93,7 +95,7 @@ public final class KubectlStatefulSet implements Nodes {
     }
 
     @Override
-    public void renew(String pod) throws CtlException {
+    public void renew(String pod) throws AdminException, InterruptedException {
         run(List.of("delete", "pod", pod, "--wait=false"));
     }
 
@@ -103,49 +105,47 @@ public final class KubectlStatefulSet implements Nodes {
     }
 
     @Override
-    public void switchOver(String leader) throws CtlException {
+    public void switchOver(String leader) throws AdminException, InterruptedException {
         // Check the output, because the command exits with 0 even if the switchover is refused.
         String answer = ctl(leader, "switchover", "--leader", leader, "--force").strip();
         if (!answer.contains("Successfully switched over")) {
             String reason = answer.substring(answer.lastIndexOf('\n') + 1);
-            // The caller retries a CtlException. Status 412 is temporary: no candidate is eligible yet, for example
+            // The caller retries a RefusedException. Status 412 is temporary: no candidate is eligible yet, for example
             // until a synchronous standby is chosen.
-            throw reason.contains("details: 412") ? new CtlException(reason) : new StepFailed(reason);
+            throw reason.contains("details: 412") ? new RefusedException(reason) : Nodes.stepFailed(reason);
         }
     }
 
-    private String ctl(String pod, String... arguments) throws CtlException {
+    private String ctl(String pod, String... arguments) throws AdminException, InterruptedException {
         List<String> command = new ArrayList<>(List.of("exec", "--quiet", pod, "--", "sh", "-c", CTL, "ctl"));
         command.addAll(List.of(arguments));
         return run(command);
     }
 
-    private JsonNode json(String text) throws CtlException {
+    private JsonNode json(String text) throws RefusedException {
         try {
             return mapper.readTree(text);
         } catch (JsonProcessingException e) {
-            throw new CtlException("the output of kubectl is not valid JSON: " + e.getOriginalMessage());
+            throw new RefusedException("the output of kubectl is not valid JSON: " + e.getOriginalMessage());
         }
     }
 
-    private String run(List<String> arguments) throws CtlException {
+    private String run(List<String> arguments) throws AdminException, InterruptedException {
         List<String> command = new ArrayList<>(kubectl);
         command.addAll(arguments);
         try {
             Subprocess.Result result =
                     new Subprocess(command).separateErrors().run(Deadline.in(Duration.ofSeconds(TIMEOUT_SECONDS)));
             if (result.code() != 0) {
-                throw new CtlException("kubectl " + arguments.get(0) + " failed: "
+                throw new RefusedException("kubectl " + arguments.get(0) + " failed: "
                         + result.errors().strip());
             }
             return result.output();
         } catch (Subprocess.TimedOutException e) {
-            throw new CtlException("kubectl " + arguments.get(0) + " did not finish within " + TIMEOUT_SECONDS + " s");
+            throw new RefusedException(
+                    "kubectl " + arguments.get(0) + " did not finish within " + TIMEOUT_SECONDS + " s");
         } catch (IOException e) {
-            throw new CtlException("kubectl cannot be run; it must be in PATH: " + e.getMessage());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new CtlException.Aborted();
+            throw new RefusedException("kubectl cannot be run; it must be in PATH: " + e.getMessage());
         }
     }
 }

@@ -1,5 +1,7 @@
 package org.pgregent.admin.model;
 
+import java.util.List;
+
 /**
  * A restored database that runs beside the cluster. It accepts connections only through its Unix socket.
  *
@@ -8,4 +10,9 @@ package org.pgregent.admin.model;
  */
 public record Copy(
         String member, RestoredContent content, String socketDirectory, int port, String user, String summary)
-        implements Result {}
+        implements Result {
+    /** Returns the options with which psql and pg_dump connect, if the agent's user runs them. */
+    public List<String> clientOptions() {
+        return List.of("-h", socketDirectory, "-p", Integer.toString(port), "-U", user);
+    }
+}

@@ -10,7 +10,7 @@ import java.util.Optional;
  * The state of some work that the agents do. The work goes on if its caller disconnects.
  *
  * @param member the member that does the work. It is absent if all do, as in an upgrade
- * @param request the fields of the request that has started it, without any secret
+ * @param request the action and the fields of the request, without any secret; empty for the agent's own work
  * @param cancelable false once the operation has passed its point of no return, or has ended
  * @param progress the latest steps, the oldest first, for the operator
  * @param result present if the operation has succeeded

@@ -32,7 +32,7 @@ public record AgentClient(Transport transport, String url, String name) {
     public <Q extends Record, R extends Record> R send(Endpoint<Q, R> endpoint, Call<Q> call, Duration timeout)
             throws AdminException, InterruptedException {
         boolean changes = endpoint.method() == Endpoint.Method.POST;
-        Optional<String> body = changes ? Optional.of(ApiJson.text(call.request())) : Optional.empty();
+        Optional<String> body = endpoint.hasBody() ? Optional.of(ApiJson.text(call.request())) : Optional.empty();
         Transport.Response response;
         try {
             response = transport.send(endpoint.method(), url + target(endpoint, call), body, timeout);
@@ -60,7 +60,7 @@ public record AgentClient(Transport transport, String url, String name) {
         if (path.contains(Endpoint.ID)) {
             path = path.replace(Endpoint.ID, String.valueOf(query.remove("id")));
         }
-        if (endpoint.method() == Endpoint.Method.POST) {
+        if (endpoint.hasBody()) {
             query.clear();
         }
         call.id().ifPresent(id -> query.put(Call.ID_PARAMETER, id));

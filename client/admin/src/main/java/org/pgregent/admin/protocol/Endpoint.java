@@ -5,7 +5,7 @@ import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.Result;
 
 /**
- * One action of the administration API. A GET has the fields of its request in the URL, and a POST in its body.
+ * One action of the administration API.
  *
  * @param path it may contain {@link #ID}, which stands for the request's field "id"
  * @param result what the operation produces, if the action starts one
@@ -50,6 +50,11 @@ public record Endpoint<Q extends Record, R extends Record>(
     static <Q extends Record> Endpoint<Q, OperationStatus> start(
             String path, Access access, Class<Q> request, Class<? extends Result> result) {
         return new Endpoint<>(Method.POST, PREFIX + path, access, request, OperationStatus.class, Optional.of(result));
+    }
+
+    /** Whether the fields of the request are in the body. Otherwise they are in the URL. */
+    public boolean hasBody() {
+        return method == Method.POST && !path.contains(ID);
     }
 
     public boolean startsOperation() {

@@ -29,6 +29,7 @@ import org.pgregent.host.AsUser;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
+import org.pgregent.operations.dispatch.OperationRegistry;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
@@ -256,11 +257,13 @@ public final class Node implements NodeLifecycle {
         created.statusBoard().onCycle(injector.getInstance(SavedFailsafeKey.class)::save);
         created.statusBoard().onCycle(injector.getInstance(ServerConfig.class)::onCycle);
         PgGenerations generations = injector.getInstance(PgGenerations.class);
+        OperationRegistry operations = injector.getInstance(OperationRegistry.class);
         try (ServiceRegistration services = injector.getInstance(ServiceRegistration.class);
                 PgClients clients = injector.getInstance(PgClients.class);
                 IncludedPooler pooler = injector.getInstance(IncludedPooler.class);
                 Backups backups = injector.getInstance(Backups.class);
-                generations) {
+                generations;
+                operations) {
             created.statusBoard().onCycle(cycle -> {
                 Observation seen = new Observation(
                         config.name(),

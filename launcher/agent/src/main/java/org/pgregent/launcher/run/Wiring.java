@@ -1,6 +1,7 @@
 package org.pgregent.launcher.run;
 
 import com.google.inject.AbstractModule;
+import com.google.inject.Provider;
 import com.google.inject.Provides;
 import com.google.inject.Singleton;
 import java.io.IOException;
@@ -9,6 +10,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Supplier;
+import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.config.ClusterConfigHints;
 import org.pgregent.config.ClusterWideDefaults;
 import org.pgregent.config.LauncherConfig;
@@ -29,11 +32,21 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsConfig;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.host.StateEntry;
+import org.pgregent.operations.backup.BackupActions;
 import org.pgregent.operations.backup.BackupClone;
 import org.pgregent.operations.backup.Backups;
+import org.pgregent.operations.dispatch.ApiSecurity;
+import org.pgregent.operations.dispatch.ClusterAccess;
+import org.pgregent.operations.dispatch.Dispatcher;
+import org.pgregent.operations.dispatch.Handlers;
+import org.pgregent.operations.dispatch.MemberCalls;
+import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.generation.GenerationActions;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.health.Health;
 import org.pgregent.operations.health.NodeChecks;
+import org.pgregent.operations.maintenance.MaintenanceActions;
+import org.pgregent.operations.maintenance.NodeConfigCheck;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
 import org.pgregent.pg.GuardProcess;
@@ -42,10 +55,9 @@ import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.BootClock;
 import org.pgregent.rest.AgentNodeOperations;
 import org.pgregent.rest.ConfigApi;
-import org.pgregent.rest.ConfigCheckJson;
 import org.pgregent.rest.DcsClusterOperations;
 import org.pgregent.rest.DrainJson;
-import org.pgregent.rest.GenerationApi;
+import org.pgregent.rest.HandoverActions;
 import org.pgregent.rest.HandoverApi;
 import org.pgregent.rest.LeaderChangeCauses;
 import org.pgregent.rest.Logs;
@@ -53,7 +65,6 @@ import org.pgregent.rest.OperationsApi;
 import org.pgregent.rest.RestApi;
 import org.pgregent.rest.Route;
 import org.pgregent.rest.StatusPage;
-import org.pgregent.rest.client.HttpBackups;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
 import org.pgregent.rest.client.HttpRecoveries;
@@ -136,16 +147,47 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    Backups backups(PgPostgres server, HttpPeers peers, HttpFailsafe failsafe) {
-        return new Backups(server.parts(), new HttpBackups("/regent/backup", peers, failsafe::credentials));
+    OperationRegistry operations() {
+        return new OperationRegistry(config.name(), config.regent().stateDir());
     }
 
     @Provides
     @Singleton
-    PgGenerations generations(PgPostgres server, Backups backups, HttpPeers peers, HttpFailsafe failsafe, Waker waker)
+    MemberCalls memberCalls(HttpPeers peers, HttpFailsafe failsafe) {
+        return new MemberCalls(config.name(), new Handlers(), peers.transport(failsafe::credentials));
+    }
+
+    @Provides
+    @Singleton
+    Backups backups(PgPostgres server, MemberCalls members, OperationRegistry operations) {
+        return new Backups(server.parts(), members, operations);
+    }
+
+    @Provides
+    @Singleton
+    PgGenerations generations(
+            PgPostgres server, Backups backups, MemberCalls members, OperationRegistry operations, Waker waker)
             throws IOException {
-        return new PgGenerations(
-                server.parts(), backups, new HttpBackups(GenerationApi.PATH, peers, failsafe::credentials), waker);
+        return new PgGenerations(server.parts(), backups, members, operations, waker);
+    }
+
+    @Provides
+    @Singleton
+    Dispatcher dispatcher(
+            LocalNode local,
+            Agent agent,
+            Dcs dcs,
+            Clock clock,
+            Waker waker,
+            MemberCalls members,
+            OperationRegistry operations,
+            HttpPeers peers,
+            Provider<RestApi> rest) {
+        return new Dispatcher(
+                new ClusterAccess(local, agent.statusBoard(), dcs, clock, waker),
+                members,
+                operations,
+                new ApiSecurity(() -> rest.get().requiresAuthentication(), peers::verifiesMembers));
     }
 
     @Provides
@@ -319,6 +361,7 @@ final class Wiring extends AbstractModule {
             PgGenerations generations,
             Clock clock,
             HttpPeers peers,
+            Dispatcher dispatcher,
             Waker waker,
             Meters meters) {
         ClusterLayout layout = new ClusterLayout(local.basePath());
@@ -347,7 +390,14 @@ final class Wiring extends AbstractModule {
         LeaderChangeCauses causes = new LeaderChangeCauses(
                 StateEntry.LEADER_CHANGES.in(config.regent().stateDir()), local.name());
         agent.statusBoard().onCycle(causes::onCycle);
-        GenerationApi changes = new GenerationApi(local.name(), dcs, layout, agent.statusBoard(), clock, generations);
+        HandoverApi handovers = HandoverApi.over(operations, local.shortestTtl());
+        new HandoverActions(dispatcher, handovers).serve();
+        new MaintenanceActions(dispatcher).serve();
+        new BackupActions(dispatcher, backups).serve();
+        new GenerationActions(dispatcher, generations, backups).serve();
+        dispatcher.answer(
+                PeerEndpoints.CHECK_CONFIG,
+                call -> NodeConfigCheck.of(call.request(), postgres.parameterCheck(), pooler));
         return new RestApi(
                 local,
                 agent.statusBoard(),
@@ -355,7 +405,7 @@ final class Wiring extends AbstractModule {
                 postgres,
                 Map.of(
                         Route.HEALTH,
-                        request -> health.ofCluster(),
+                        request -> ApiJson.fields(health.ofCluster()),
                         Route.NODE_HEALTH,
                         request -> health.ofNode(),
                         Route.RECOVERY,
@@ -366,17 +416,12 @@ final class Wiring extends AbstractModule {
                         request -> DrainJson.of(clients, agent.statusBoard()),
                         Route.CAUSES,
                         request -> Map.of("timelines", causes.byTimeline()),
-                        Route.BACKUP,
-                        request -> HttpBackups.answer(backups, request),
-                        Route.GENERATION,
-                        request -> HttpBackups.answer(() -> changes.handle(request)),
                         Route.LOGS,
-                        request -> Logs.of(request, diagnostics, pooler),
-                        Route.CHECK_CONFIG,
-                        request -> ConfigCheckJson.of(request, postgres.parameterCheck(), pooler)),
+                        request -> Logs.of(request, diagnostics, pooler)),
+                dispatcher.members().handlers(),
                 health::known,
                 clock,
-                HandoverApi.over(operations, local.shortestTtl()),
+                handovers,
                 new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),
                 OperationsApi.over(new AgentNodeOperations(agent, local, clock, reload)),
                 meters,

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
+import org.pgregent.admin.model.BackupTaken;
 import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
@@ -59,15 +60,15 @@ final class BackupWriter {
         }
     }
 
-    static String describe(Backup taken) {
+    static BackupTaken describe(Backup taken) {
         String result = "The backup %s of %s MB took %s s."
                 .formatted(
                         taken.label(),
                         taken.bytes() >> 20,
                         Duration.between(taken.start(), taken.stop()).toSeconds());
         if (taken.hasChecksumErrors()) {
-            return "WARNING: The database has pages with checksum errors; see 'regentctl health'. " + result;
+            result = "WARNING: The database has pages with checksum errors; see 'regentctl health'. " + result;
         }
-        return result;
+        return new BackupTaken(taken.label(), taken.full(), taken.bytes(), taken.hasChecksumErrors(), result);
     }
 }

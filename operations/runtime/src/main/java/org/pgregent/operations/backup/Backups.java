@@ -8,13 +8,26 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
-import org.pgregent.admin.model.RestoreTarget;
-import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.BackupRequest;
+import org.pgregent.admin.model.BackupTaken;
+import org.pgregent.admin.model.CopyRequest;
+import org.pgregent.admin.model.DrillRequest;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.Secret;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryRef;
+import org.pgregent.admin.protocol.PeerEndpoints.RestorePoint;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
@@ -22,6 +35,10 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
+import org.pgregent.operations.dispatch.MemberCalls;
+import org.pgregent.operations.dispatch.OperationBody;
+import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.dispatch.Origin;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfigFiles;
@@ -40,22 +57,17 @@ public final class Backups implements AutoCloseable {
 
     private static final Duration LISTING_INTERVAL = Duration.ofMinutes(5);
     private static final Duration RETRY_INTERVAL = Duration.ofMinutes(30);
+    private static final Set<OperationKind> BACKUP = Set.of(OperationKind.BACKUP);
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
-
-    /** Sends a request to {@link #handle} on another member. */
-    public interface Members {
-        Map<String, Object> ask(MemberView member, Map<String, Object> request, Duration timeout)
-                throws PostgresException, InterruptedException;
-    }
 
     private final PgConfigFiles files;
     private final LocalSql sql;
     private final Connections connections;
-    private final Members members;
+    private final MemberCalls members;
     private final BackupRecords records;
     private final ArchiveKeeper archive;
     private final RestoreJobs restores;
-    private final Job backup = new Job();
+    private final OperationRegistry operations;
     private final BackupWriter writer = new BackupWriter();
 
     private final ScheduledExecutorService threads = Executors.newScheduledThreadPool(3, work -> {
@@ -73,7 +85,8 @@ public final class Backups implements AutoCloseable {
     private Deadline nextListing = Deadline.in(Duration.ZERO);
     private Deadline nextBackup = Deadline.in(Duration.ZERO);
 
-    public Backups(ServerParts server, Members members) {
+    public Backups(ServerParts server, MemberCalls members, OperationRegistry operations) {
+        this.operations = operations;
         this.files = server.files();
         this.sql = server.sql();
         this.connections = server.connections();
@@ -82,11 +95,17 @@ public final class Backups implements AutoCloseable {
                 StateEntry.BACKUP_RECORDS.in(files.config().directories().stateDir()));
         this.archive = new ArchiveKeeper(files::config, sql, connections, records);
         this.restores = new RestoreJobs(
-                files, server.programs(), records, members, this::cluster, () -> seen.flatMap(Observation::backup));
+                files,
+                server.programs(),
+                records,
+                members,
+                operations,
+                this::cluster,
+                () -> seen.flatMap(Observation::backup));
     }
 
     private interface Step {
-        void run(Observation now) throws PostgresException, IOException, InterruptedException;
+        void run(Observation now) throws AdminException, PostgresException, IOException, InterruptedException;
     }
 
     /** Passes on what an HA cycle has seen, and returns the value of {@link BackupRecords#FIELD}. It does not block. */
@@ -103,7 +122,7 @@ public final class Backups implements AutoCloseable {
         }
         // pgBackRest's locks are per machine, so the next leader could start a second backup.
         if (now.backup().isEmpty() || demoted) {
-            backup.cancel();
+            operations.stop(BACKUP, demoted ? "this node is no longer the primary" : "backups were disabled");
         }
         return records.all();
     }
@@ -115,7 +134,7 @@ public final class Backups implements AutoCloseable {
                         step.run(seen.orElseThrow());
                     } catch (InterruptedException closed) {
                         Thread.currentThread().interrupt();
-                    } catch (PostgresException | IOException | RuntimeException e) {
+                    } catch (AdminException | PostgresException | IOException | RuntimeException e) {
                         String warning = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
                         if (!warning.equals(lastWarning)) {
                             LOG.warn("Cannot maintain the backups; retrying: {}", warning);
@@ -133,7 +152,7 @@ public final class Backups implements AutoCloseable {
                 seen.flatMap(Observation::backup),
                 listed.flatMap(BackupCatalog::latest).map(Backup::stop),
                 listingError.or(this::backupFailure),
-                backup.isRunning() || listed.isEmpty(),
+                operations.isRunning(BACKUP) || listed.isEmpty(),
                 records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
                 records.hasDiscardedWal(),
                 archive.unconfirmed(),
@@ -151,7 +170,12 @@ public final class Backups implements AutoCloseable {
     }
 
     private Optional<String> backupFailure() {
-        return backup.failureAfter(records.time(BackupRecords.BACKUP));
+        Instant lastSuccess = records.time(BackupRecords.BACKUP).orElse(Instant.EPOCH);
+        return operations
+                .latest(OperationKind.BACKUP)
+                .filter(last -> last.phase() == OperationStatus.Phase.FAILED)
+                .filter(last -> !last.ended().orElseThrow().isBefore(lastSuccess))
+                .map(OperationStatus::summary);
     }
 
     public RestoreJobs restores() {
@@ -162,11 +186,25 @@ public final class Backups implements AutoCloseable {
         return seen.map(Observation::cluster).orElse(ClusterView.UNKNOWN);
     }
 
-    private Repository repository(BackupSettings settings) {
+    private Observation lastSeen() throws RefusedException {
+        return seen.orElseThrow(() -> new RefusedException(Reason.UNAVAILABLE, "the agent has just started"));
+    }
+
+    /** Returns the settings that are in effect on this node. */
+    BackupSection section() throws RefusedException {
+        return BackupSection.in(lastSeen().settings().dynamic());
+    }
+
+    /** Returns the repository in use. */
+    private Repository repository() throws RefusedException {
+        return repository(section().requireEnabled());
+    }
+
+    Repository repository(BackupSettings settings) {
         return new Repository(settings, files.config(), connections);
     }
 
-    private void schedule(Observation now) throws PostgresException, IOException, InterruptedException {
+    private void schedule(Observation now) throws AdminException, PostgresException, IOException, InterruptedException {
         restores.protectDisk();
         records.learnFrom(now.cluster(), Instant.now());
         records.save();
@@ -202,41 +240,29 @@ public final class Backups implements AutoCloseable {
                 && due.isBackupDue(tablespaces)
                 && !query("SHOW archive_mode").equals("off")) {
             nextBackup = Deadline.in(RETRY_INTERVAL);
-            backup.start("backup", progress -> backUp(repository, false, progress));
+            startBackup(new BackupRequest(false), Origin.AGENT);
         } else if (now.runsDrills()
                 && due.isDrillDue(repository.settings().drillDays())
                 && restores.hasRoomForDrill(current.latest().orElseThrow())) {
-            restores.startDrill(repository);
+            restores.startDrill(repository, Origin.AGENT);
         }
         if (now.isPrimary() && !defects.takenOver()) {
             writer.saveConfiguration(repository, current, now.cluster());
         }
     }
 
-    private List<?> fetchOptions(Observation now) throws PostgresException, InterruptedException {
+    private List<String> fetchOptions(Observation now) throws PostgresException, InterruptedException {
+        RepositoryRef wanted = new RepositoryRef(now.backup().orElseThrow().id(), Optional.empty());
         List<String> failures = new ArrayList<>();
         for (MemberView member : now.cluster().members().stream()
                 .filter(other -> !other.name().equals(now.me()))
                 .toList()) {
             try {
-                if (members.ask(
-                                        member,
-                                        Map.of(
-                                                "action",
-                                                "options",
-                                                BackupSettings.KEY,
-                                                Map.of(
-                                                        "id",
-                                                        now.backup()
-                                                                .orElseThrow()
-                                                                .id())),
-                                        TIMEOUT)
-                                .get("options")
-                        instanceof List<?> options) {
-                    return options;
-                }
-            } catch (PostgresException e) {
-                failures.add(member.name() + ": " + e.getMessage());
+                return members.ask(member, PeerEndpoints.REPOSITORY_KEYS, wanted, TIMEOUT).lines().stream()
+                        .map(Secret::value)
+                        .toList();
+            } catch (AdminException e) {
+                failures.add(e.getMessage());
             }
         }
         throw new PostgresException(
@@ -276,7 +302,7 @@ public final class Backups implements AutoCloseable {
         return repository.catalog();
     }
 
-    private String backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
+    private BackupTaken backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
             throws PostgresException, InterruptedException {
         await("SELECT pg_is_in_recovery()", "f", "waiting for this node's promotion");
         await(
@@ -305,7 +331,8 @@ public final class Backups implements AutoCloseable {
     }
 
     /** A recovery to a time stops at the next commit, so this makes one. */
-    private String mark(Repository repository) throws PostgresException, InterruptedException {
+    RestorePoint mark() throws RefusedException, PostgresException, InterruptedException {
+        Repository repository = repository();
         String name = "pgregent-" + UUID.randomUUID();
         sql.runLong(
                 "creating a restore point",
@@ -319,92 +346,68 @@ public final class Backups implements AutoCloseable {
                 wait.pause(Duration.ofMillis(200))) {
             wait.require("archiving the WAL of the former primary", PostgresException::new);
         }
-        return name;
+        return new RestorePoint(name);
     }
 
-    /** Carries out the request of an authenticated caller. It blocks, but backups and restores become jobs. */
-    public Map<String, Object> handle(Map<String, Object> request)
-            throws PostgresException, IOException, InterruptedException {
-        return switch (String.valueOf(request.get("action"))) {
-            case "jobs" ->
-                Map.of(
-                        "backup",
-                        backup.toJson(),
-                        "restore",
-                        restores.job.toJson(),
-                        "settings",
-                        seen.map(Observation::backupSection).orElse(Map.of()),
-                        "connection",
-                        BackupSettings.quoted(restores.copy.connection()),
-                        "id",
-                        seen.flatMap(Observation::backup)
-                                .map(BackupSettings::id)
-                                .orElse(""));
-            case "copy" -> ApiJson.fields(restores.contentOfCopy());
-            case "discard" -> restores.startRemoval();
-            default ->
-                handle(
-                        request,
-                        repository(BackupSettings.of(request)
-                                .or(() -> seen.flatMap(Observation::backup))
-                                .orElseThrow(() -> new PostgresException(
-                                        "backups are not enabled: run 'regentctl backup enable'"))));
-        };
+    /** Any running backup serves a request, unless that asks for a full one. */
+    OperationStatus startBackup(BackupRequest request, Origin origin) throws AdminException {
+        Repository repository = repository();
+        OperationBody body = progress -> backUp(repository, request.full(), progress);
+        return request.full()
+                ? operations.start(OperationKind.BACKUP, origin, body)
+                : operations.startOrJoin(OperationKind.BACKUP, origin, body);
     }
 
-    private Map<String, Object> handle(Map<String, Object> request, Repository repository)
-            throws PostgresException, IOException, InterruptedException {
-        RepositoryReports reports = new RepositoryReports(
-                repository, sql, seen.filter(Observation::isPrimary).isPresent());
-        RepositoryTrust trust = new RepositoryTrust(seen.flatMap(Observation::backup), repository);
-        return switch (String.valueOf(request.get("action"))) {
-            case "prepare" -> reports.prepare(request.get("options") instanceof List<?> options ? options : List.of());
-            case "forget" ->
-                Map.of(
-                        "deleted",
-                        !seen.flatMap(Observation::backup)
-                                        .map(BackupSettings::id)
-                                        .equals(Optional.of(
-                                                repository.settings().id()))
-                                && Files.deleteIfExists(repository.settings().file(files.config())));
-            case "take-over" -> {
-                reports.takeOver();
-                yield Map.of();
-            }
-            case "exposure" -> Map.of("unexposed", trust.isUnexposed());
-            case "options" -> Map.of("options", repository.options());
-            case "mark" -> Map.of("name", mark(repository));
-            case "timeline" ->
-                Map.of(
-                        "highest",
-                        Math.max(
-                                ArchiveListing.highestTimeline(repository, repository.catalog()),
-                                restores.copy.server().timeline()));
-            case "list" -> {
-                BackupCatalog catalog = list(repository);
-                yield ApiJson.fields(
-                        reports.describe(catalog, restores.ranges(repository, catalog), records, cluster()));
-            }
-            case "backup" ->
-                backup.start(
-                        "backup", progress -> backUp(repository, Boolean.TRUE.equals(request.get("full")), progress));
-            case "verify" -> restores.startDrill(trust.toRestoreFrom(request));
-            case "restore" ->
-                restores.startRestore(
-                        trust.toRestoreFrom(request),
-                        trust.isFormer(),
-                        ApiJson.parse(ApiJson.text(request.get("target")), RestoreTarget.class));
-            default ->
-                throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
-        };
+    OperationStatus startDrill(DrillRequest request, Origin origin)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        return restores.startDrill(trustIn(repository()).toRestoreFrom(request.acceptUntrusted()), origin);
     }
 
-    /** Cancels the jobs. A restored copy keeps running. */
+    OperationStatus startRestore(CopyRequest request, Origin origin)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        Optional<String> former = request.formerRepository();
+        RepositoryTrust trust =
+                trustIn(former.isPresent() ? repository(section().formerAt(former.get())) : repository());
+        return restores.startRestore(
+                trust.toRestoreFrom(request.acceptUntrusted()), trust.isFormer(), request.target(), origin);
+    }
+
+    private RepositoryTrust trustIn(Repository repository) throws RefusedException {
+        return new RepositoryTrust(section().settings(), repository);
+    }
+
+    RepositoryReports reportsOn(BackupSettings settings) throws RefusedException {
+        return new RepositoryReports(repository(settings), sql, lastSeen().isPrimary());
+    }
+
+    BackupList describe() throws RefusedException, PostgresException, InterruptedException {
+        Repository repository = repository();
+        BackupCatalog catalog = list(repository);
+        return reportsOn(repository.settings())
+                .describe(catalog, restores.ranges(repository, catalog), records, cluster());
+    }
+
+    /** Returns the highest timeline in the archive or in this node's copy. Blocks. */
+    public long highestTimeline() throws AdminException, PostgresException, IOException, InterruptedException {
+        Repository repository = repository();
+        return Math.max(
+                ArchiveListing.highestTimeline(repository, repository.catalog()),
+                restores.copy.server().timeline());
+    }
+
+    /** Deletes this node's keys of a repository, unless it is in use. */
+    void forget(BackupSettings unused) throws RefusedException, IOException {
+        if (section().status().id().equals(Optional.of(unused.id()))) {
+            throw new RefusedException("the repository is in use, so its keys are kept");
+        }
+        Files.deleteIfExists(unused.file(files.config()));
+    }
+
+    /** Ends the schedule. A restored copy keeps running. */
     @Override
     public void close() {
         threads.shutdownNow();
-        backup.cancel();
-        restores.job.cancel();
+
         archive.close();
     }
 }

@@ -1,7 +1,6 @@
 package org.pgregent.operations.backup;
 
 import java.util.Comparator;
-import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
@@ -17,10 +16,6 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
 
     public Optional<BackupSettings> backup() {
         return BackupSettings.of(settings.dynamic());
-    }
-
-    Map<String, Object> backupSection() {
-        return new DynamicConfig(settings.dynamic()).section(BackupSettings.KEY);
     }
 
     public boolean isPrimary() {

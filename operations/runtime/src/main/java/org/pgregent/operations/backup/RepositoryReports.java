@@ -5,10 +5,10 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryFindings;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
@@ -20,7 +20,7 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     /** The primary is asked first. A standby that then finds what it has created uses the same repository. */
-    Map<String, Object> prepare(List<?> options) throws PostgresException, IOException, InterruptedException {
+    RepositoryFindings prepare(List<String> options) throws PostgresException, IOException, InterruptedException {
         repository.configure(options);
         if (onPrimary) {
             repository.create();
@@ -33,22 +33,16 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
         boolean hasBackups = catalog.latestOfAll(backup -> true).isPresent();
         boolean hasOtherOwner =
                 hasBackups && !catalog.owner().equals(repository.settings().owner());
-        return sql.runLong(
-                "reading the settings for archiving",
-                Deadline.in(TIMEOUT),
-                statement -> Map.of(
-                        "has_backups",
-                        hasBackups,
-                        "has_other_owner",
-                        hasOtherOwner,
-                        "needs_restart",
-                        "off".equals(LocalSql.text(statement, "SHOW archive_mode")),
-                        "has_archive",
-                        !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
-                                .contains(
-                                        LocalSql.text(
-                                                statement,
-                                                "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))));
+        boolean unexposed = RepositoryTrust.isUnexposed(repository, catalog);
+        return sql.runLong("reading the settings for archiving", Deadline.in(TIMEOUT), statement -> {
+            boolean needsRestart = "off".equals(LocalSql.text(statement, "SHOW archive_mode"));
+            String archiver = LocalSql.text(
+                    statement,
+                    "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))");
+            boolean hasArchive =
+                    !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE).contains(archiver);
+            return new RepositoryFindings(hasBackups, hasOtherOwner, unexposed, needsRestart, hasArchive);
+        });
     }
 
     /** Makes the cluster of these settings the repository's owner. */

@@ -7,7 +7,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.config.BackupSettings;
@@ -30,12 +29,12 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
     }
 
     /** Returns the repository if it is trusted, or if the operator has accepted the risk. */
-    Repository toRestoreFrom(Map<String, Object> request) throws PostgresException, IOException, InterruptedException {
+    Repository toRestoreFrom(boolean acceptUntrusted) throws PostgresException, IOException, InterruptedException {
         boolean trusted = !isFormer() && current.orElseThrow().trusted();
-        if (!trusted && !Boolean.TRUE.equals(request.get(BackupSettings.ACCEPT_UNTRUSTED))) {
+        if (!trusted && !acceptUntrusted) {
             throw new PostgresException(
                     "the repository is not trusted since a rotation or recovery, and the restore was not"
-                            + " confirmed: repeat the command with this version of regentctl");
+                            + " confirmed: if you accept the risk, set accept_untrusted");
         }
         if (isFormer()) {
             openFormer();
@@ -74,7 +73,7 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
     }
 
     /** Returns whether the repository is still empty, and this node's other files give no access to it. */
-    boolean isUnexposed() throws PostgresException, IOException, InterruptedException {
+    static boolean isUnexposed(Repository requested, BackupCatalog catalog) throws IOException {
         List<String> exposed = new ArrayList<>();
         try (DirectoryStream<Path> files =
                 Files.newDirectoryStream(BackupSettings.directory(requested.config()), "r*.conf")) {
@@ -85,8 +84,7 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
             }
         }
         return hasNewSecrets(requested.options(), exposed)
-                && requested.catalog().databases().allMatch(database -> database.backups()
-                        .isEmpty());
+                && catalog.databases().allMatch(database -> database.backups().isEmpty());
     }
 
     /**

@@ -7,15 +7,23 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.Completed;
+import org.pgregent.admin.model.Copy;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.admin.model.RestoredContent;
-import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.Endpoint.Empty;
+import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationRequest;
@@ -25,25 +33,24 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
+import org.pgregent.operations.dispatch.Exclusions;
+import org.pgregent.operations.dispatch.MemberCalls;
+import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.dispatch.Origin;
 import org.pgregent.pg.config.BackupSettings;
+import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Programs;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/** Runs this node's drills and the operator's copy, one at a time. The methods that start a job return its state. Thread-safe. */
+/** Runs this node's drills and the operator's copy, one at a time.  Thread-safe. */
 public final class RestoreJobs {
 
-    private static final Logger LOG = LoggerFactory.getLogger(RestoreJobs.class);
-
-    private static final String DRILL = "restore drill";
-
-    final Job job = new Job();
+    private final OperationRegistry operations;
     final RestoredCopy copy;
     private final RestoredCopy drillCopy;
     private final PgConfigFiles files;
     private final BackupRecords records;
-    private final Backups.Members members;
+    private final MemberCalls members;
     private final Supplier<ClusterView> cluster;
     private final Supplier<Optional<BackupSettings>> settings;
 
@@ -51,12 +58,14 @@ public final class RestoreJobs {
             PgConfigFiles files,
             Programs programs,
             BackupRecords records,
-            Backups.Members members,
+            MemberCalls members,
+            OperationRegistry operations,
             Supplier<ClusterView> cluster,
             Supplier<Optional<BackupSettings>> settings) {
         this.files = files;
         this.records = records;
         this.members = members;
+        this.operations = operations;
         this.cluster = cluster;
         this.settings = settings;
         this.copy = new RestoredCopy(files, programs, "copy", 5433);
@@ -64,12 +73,13 @@ public final class RestoreJobs {
     }
 
     /** Removes what a killed agent has left, and cancels a restore before it fills the disk. */
-    void protectDisk() throws IOException, PostgresException, InterruptedException {
-        if (job.isRunning() && copy.lackOfRoom(0).isPresent()) {
-            LOG.warn("Canceling any restore, because the cluster needs the remaining disk space");
-            job.stop(name -> name.startsWith("restore"));
-        } else if (!job.isRunning() && hasUnfinishedCopy()) {
-            job.start("removal of an unfinished copy", progress -> discard(!copy.isComplete()));
+    void protectDisk() throws AdminException, IOException, PostgresException, InterruptedException {
+        if (operations.isRunning(Exclusions.OF_COPIES) && copy.lackOfRoom(0).isPresent()) {
+            operations.stopAndWait(
+                    Set.of(OperationKind.DRILL, OperationKind.RESTORE_COPY),
+                    "the cluster needs the remaining disk space");
+        } else if (!operations.isRunning(Exclusions.OF_COPIES) && hasUnfinishedCopy()) {
+            operations.start(OperationKind.DISCARD_COPY, Origin.AGENT, progress -> discard(!copy.isComplete()));
         }
     }
 
@@ -78,25 +88,30 @@ public final class RestoreJobs {
     }
 
     boolean hasRoomForDrill(Backup latest) throws IOException {
-        return !job.isRunning() && drillCopy.lackOfRoom(latest.bytes()).isEmpty();
+        return !operations.isRunning(Exclusions.OF_COPIES)
+                && drillCopy.lackOfRoom(latest.bytes()).isEmpty();
     }
 
-    Map<String, Object> startDrill(Repository repository) throws PostgresException {
-        return job.start(DRILL, progress -> drill(repository, progress));
+    OperationStatus startDrill(Repository repository, Origin origin) throws AdminException {
+        return operations.startOrJoin(
+                OperationKind.DRILL, origin, progress -> new Completed(drill(repository, progress)));
     }
 
-    Map<String, Object> startRestore(Repository repository, boolean former, RestoreTarget request)
-            throws PostgresException, InterruptedException {
+    OperationStatus startRestore(Repository repository, boolean former, RestoreTarget target, Origin origin)
+            throws AdminException, PostgresException, InterruptedException {
         requireUnusedCopy();
-        job.stop(DRILL::equals);
-        return job.start(
-                "restore " + ApiJson.text(request), progress -> restore(repository, former, request, progress));
+        operations.stopAndWait(Set.of(OperationKind.DRILL), "an operator has requested a restore");
+        return operations.start(
+                OperationKind.RESTORE_COPY, origin, progress -> restore(repository, former, target, progress));
     }
 
-    Map<String, Object> startRemoval() throws PostgresException, InterruptedException {
+    OperationStatus startRemoval(Origin origin) throws AdminException, PostgresException, InterruptedException {
         requireUnusedCopy();
-        job.stop(any -> true);
-        return job.start("removal of the copy", progress -> discard(true));
+        operations.stopAndWait(Exclusions.OF_COPIES, "an operator has requested the removal of the copy");
+        return operations.start(OperationKind.DISCARD_COPY, origin, progress -> {
+            progress.pointOfNoReturn();
+            return discard(true);
+        });
     }
 
     /** A recovery to the end of the archive would pass despite a gap, so the drill must reach a restore point that is new. */
@@ -137,35 +152,58 @@ public final class RestoreJobs {
         progress.accept("Waiting until the primary has archived its latest WAL");
         MemberView leader =
                 cluster.get().leaderMember().orElseThrow(() -> new PostgresException("the cluster has no leader"));
-        return String.valueOf(members.ask(leader, Map.of("action", "mark"), Duration.ofSeconds(90))
-                .get("name"));
+        try {
+            return members.ask(leader, PeerEndpoints.RESTORE_POINT, new Empty(), MemberCalls.SLOW)
+                    .name();
+        } catch (AdminException e) {
+            throw new PostgresException(String.valueOf(e.getMessage()), e);
+        }
     }
 
-    private String restore(Repository repository, boolean former, RestoreTarget request, Consumer<String> progress)
-            throws PostgresException, IOException, InterruptedException {
+    private Copy restore(Repository repository, boolean former, RestoreTarget request, Consumer<String> progress)
+            throws RefusedException, PostgresException, IOException, InterruptedException {
         if (!copy.isComplete()) {
             copy.restore(repository, plan(repository, former, request, progress), progress);
         } else if (!copy.content().atTarget() || !copy.content().target().equals(request)) {
             // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
-            throw new PostgresException(
+            throw new RefusedException(
                     "this node has a copy as of " + copy.content().asOf()
                             + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
         }
         copy.server().start();
-        return contentOfCopy().describe("The copy") + "\nIt is running on "
-                + files.config().name() + ". The cluster is unchanged.";
+        return describeCopy();
+    }
+
+    public Copy describeCopy() throws RefusedException, PostgresException, IOException {
+        if (!copy.isComplete()) {
+            throw new RefusedException(
+                    Reason.NOT_FOUND,
+                    "it has no restored copy: add --to TIME, or name the node that has one with --member");
+        }
+        RestoredContent content = contentOfCopy();
+        PgConfig config = files.config();
+        return new Copy(
+                config.name().value(),
+                content,
+                BackupSettings.directory(config).toString(),
+                copy.port(),
+                config.authentication().superuser().username(),
+                content.describe("The copy") + "\nIt is running on " + config.name() + ". The cluster is unchanged.");
     }
 
     /** Trust is judged now, because a theft may have been noticed only after the restore. */
-    RestoredContent contentOfCopy() throws PostgresException, IOException {
-        RestoredContent content = copy.content();
+    public boolean isCopyTrusted() throws IOException {
         Optional<BackupSettings> present = settings.get();
-        boolean fromPresent = present.isPresent() && copy.isFrom(present.get());
-        if (fromPresent && present.get().trusted()) {
-            return content;
+        return present.isPresent() && present.get().trusted() && copy.isFrom(present.get());
+    }
+
+    private RestoredContent contentOfCopy() throws PostgresException, IOException {
+        if (isCopyTrusted()) {
+            return copy.content();
         }
-        return content.withWarning(
-                "The copy is from a repository that is not trusted, or is no longer in use. " + BackupSettings.RISK);
+        return copy.content()
+                .withWarning("The copy is from a repository that is not trusted, or is no longer in use. "
+                        + BackupSettings.RISK);
     }
 
     private RestorePlan plan(Repository repository, boolean former, RestoreTarget request, Consumer<String> progress)
@@ -228,12 +266,13 @@ public final class RestoreJobs {
                 database, archive, Optional.of(new RestorePlanner.Cluster(first, last, flushed, flushFailure, gap)));
     }
 
-    private String discard(boolean operatorsCopy) throws PostgresException, InterruptedException {
+    private Completed discard(boolean operatorsCopy) throws PostgresException, InterruptedException {
         drillCopy.discard();
         if (operatorsCopy) {
             copy.discard();
         }
-        return files.config().name() + " has no " + (operatorsCopy ? "restored" : "unfinished") + " copy now.";
+        return new Completed(
+                files.config().name() + " has no " + (operatorsCopy ? "restored" : "unfinished") + " copy now.");
     }
 
     /** The files of a new generation are hard links to those of the copy, so it must not run meanwhile. */
@@ -250,7 +289,7 @@ public final class RestoreJobs {
     /** Stops the operator's copy on this timeline, after running the statements in it, and returns its data directory. Blocks. */
     public Path beginGeneration(long timeline, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
-        job.stop(any -> true);
+        operations.stopAndWait(Exclusions.OF_COPIES, "the cluster is being replaced");
         if (!copy.isComplete()) {
             throw new PostgresException("there is no restored copy: run 'regentctl restore --to TIME'");
         }

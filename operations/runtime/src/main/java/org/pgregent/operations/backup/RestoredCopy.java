@@ -75,10 +75,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
     }
 
     RestoredContent content() throws PostgresException, IOException {
-        if (!isComplete()) {
-            throw new PostgresException(
-                    "it has no restored copy: add --to TIME, or name the node that has one with --member");
-        }
+
         try {
             return FORMAT.parse(Files.readString(contentFile()));
         } catch (IOException e) {

@@ -7,6 +7,10 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.Piece;
+import org.pgregent.admin.protocol.PeerEndpoints.PieceRef;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationKey;
@@ -18,8 +22,8 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
-import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.RestoreJobs;
+import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.pg.ReplacedServer;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.copy.Users;
@@ -37,10 +41,10 @@ public final class GenerationSteps {
     final Upgrade upgrade;
     private final ReplacedServer server;
     private final RestoreJobs restores;
-    private final Backups.Members members;
+    private final MemberCalls members;
     private volatile Optional<Manifest> offered = Optional.empty();
 
-    public GenerationSteps(Upgrade upgrade, ReplacedServer server, RestoreJobs restores, Backups.Members members) {
+    public GenerationSteps(Upgrade upgrade, ReplacedServer server, RestoreJobs restores, MemberCalls members) {
         this.files = upgrade.files;
         this.programs = upgrade.programs;
         this.upgrade = upgrade;
@@ -182,11 +186,16 @@ public final class GenerationSteps {
                 .flatMap(cluster::member)
                 .orElseThrow(() -> new PostgresException("the node with the new data has left the cluster"));
         Manifest.fetch(
-                (entry, offset) -> members.ask(
-                        source,
-                        Map.of("action", "read", "change", cluster.change().change(), "entry", entry, "offset", offset),
-                        TIMEOUT),
+                (entry, offset) -> read(source, new PieceRef(cluster.change().change(), entry, offset)),
                 data(),
                 progress);
+    }
+
+    private Piece read(MemberView source, PieceRef wanted) throws PostgresException, InterruptedException {
+        try {
+            return members.ask(source, PeerEndpoints.NEW_DATA, wanted, TIMEOUT);
+        } catch (AdminException e) {
+            throw new PostgresException(String.valueOf(e.getMessage()), e);
+        }
     }
 }

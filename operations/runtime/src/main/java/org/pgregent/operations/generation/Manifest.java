@@ -20,7 +20,6 @@ import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.List;
@@ -34,6 +33,7 @@ import java.util.stream.Collectors;
 import java.util.zip.Deflater;
 import java.util.zip.DeflaterOutputStream;
 import java.util.zip.InflaterInputStream;
+import org.pgregent.admin.protocol.PeerEndpoints.Piece;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
@@ -64,9 +64,9 @@ record Manifest(Path root, List<Entry> entries) {
 
     record Entry(Type type, String name, long size, String formerName) {}
 
-    /** Returns one piece, given the fields {@code entry} and {@code offset} of the piece before it. */
+    /** Returns the piece that begins at this position. */
     interface Source {
-        Map<String, Object> read(int entry, long offset) throws PostgresException, IOException, InterruptedException;
+        Piece read(int entry, long offset) throws PostgresException, IOException, InterruptedException;
     }
 
     /** Lists the files of the database, without the node's own. Of the WAL, only the last checkpoint is needed.
@@ -181,7 +181,7 @@ record Manifest(Path root, List<Entry> entries) {
         Files.copy(from, to);
     }
 
-    Map<String, Object> read(int first, long start) throws IOException {
+    Piece read(int first, long start) throws IOException {
         ByteArrayOutputStream piece = new ByteArrayOutputStream();
         Deflater deflater = new Deflater(Deflater.BEST_SPEED);
         byte[] block = new byte[BLOCK];
@@ -214,15 +214,7 @@ record Manifest(Path root, List<Entry> entries) {
         } finally {
             deflater.end();
         }
-        return Map.of(
-                "piece",
-                Base64.getEncoder().encodeToString(piece.toByteArray()),
-                "entry",
-                index,
-                "offset",
-                offset,
-                "entries",
-                entries.size());
+        return new Piece(piece.toByteArray(), index, offset, index >= entries.size());
     }
 
     /** Fills the empty new data. */
@@ -235,14 +227,12 @@ record Manifest(Path root, List<Entry> entries) {
         long bytes = 0;
         // Only the file that was created last is continued, so that nothing is appended to a link to the former data.
         String open = "";
-        for (Map<String, Object> answer = Map.of("entry", 0, "offset", 0, "entries", 1);
-                number(answer, "entry") < number(answer, "entries"); ) {
-            answer = source.read((int) number(answer, "entry"), number(answer, "offset"));
+        Piece piece = new Piece(new byte[0], 0, 0, false);
+        while (!piece.last()) {
+            piece = source.read(piece.nextEntry(), piece.nextOffset());
             requireRoom(data.directory(), 0);
             try (DataInputStream in = new DataInputStream(new BufferedInputStream(
-                    new InflaterInputStream(
-                            new ByteArrayInputStream(Base64.getDecoder().decode(String.valueOf(answer.get("piece"))))),
-                    BLOCK))) {
+                    new InflaterInputStream(new ByteArrayInputStream(piece.content())), BLOCK))) {
                 while (in.readBoolean()) {
                     Entry entry = readEntry(in);
                     boolean continues = in.readLong() > 0 && entry.name().equals(open);
@@ -297,13 +287,6 @@ record Manifest(Path root, List<Entry> entries) {
         if (!former.getFileName().toString().contains("_") || Files.exists(former)) {
             Files.createLink(data.directory().resolve(entry.name()), former);
         }
-    }
-
-    static long number(Map<String, ?> fields, String name) throws PostgresException {
-        if (fields.get(name) instanceof Number number && number.longValue() >= 0) {
-            return number.longValue();
-        }
-        throw new PostgresException("the field '" + name + "' is missing or invalid");
     }
 
     private static void requireRoom(Path file, long bytes) throws IOException, PostgresException {

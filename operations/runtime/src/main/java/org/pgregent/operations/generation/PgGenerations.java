@@ -6,7 +6,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
@@ -14,6 +13,17 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.Completed;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.protocol.PeerEndpoints.DataDirectories;
+import org.pgregent.admin.protocol.PeerEndpoints.OldDirectory;
+import org.pgregent.admin.protocol.PeerEndpoints.Piece;
+import org.pgregent.admin.protocol.PeerEndpoints.PieceRef;
+import org.pgregent.admin.protocol.PeerEndpoints.UpgradeTrial;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationView;
@@ -27,8 +37,11 @@ import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.Backups;
-import org.pgregent.operations.backup.Job;
 import org.pgregent.operations.backup.Observation;
+import org.pgregent.operations.dispatch.Draft;
+import org.pgregent.operations.dispatch.MemberCalls;
+import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.dispatch.Origin;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ControlData;
@@ -58,10 +71,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     });
 
     private final Object trialLock = new Object();
-    private final Job check = new Job();
-    private final Job removal = new Job();
-    private final Job analyze = new Job();
-    private volatile Map<String, Object> checked = Map.of();
+    private final OperationRegistry operations;
     private volatile Optional<Observation> seen = Optional.empty();
     private Optional<String> analyzedOn = Optional.empty();
     private Future<?> running = CompletableFuture.completedFuture(null);
@@ -69,8 +79,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
     private volatile Optional<Work> work = Optional.empty();
     private volatile Optional<Generation> own = Optional.empty();
 
-    public PgGenerations(ServerParts server, Backups backups, Backups.Members members, Runnable waker)
+    public PgGenerations(
+            ServerParts server, Backups backups, MemberCalls members, OperationRegistry operations, Runnable waker)
             throws IOException {
+        this.operations = operations;
         this.config = server.files().config();
         this.file = StateEntry.GENERATION_WORK.in(config.directories().stateDir());
         this.steps = new GenerationSteps(new Upgrade(server), server.replaced(), backups.restores(), members);
@@ -194,15 +206,15 @@ public final class PgGenerations implements Generations, AutoCloseable {
         analyzedOn = now.postgres().postmasterId();
         try {
             if (Files.exists(marker)) {
-                analyze.start("collection of statistics", progress -> {
+                operations.start(OperationKind.ANALYZE, Origin.AGENT, progress -> {
                     steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
                     // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
                     steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
                     Files.deleteIfExists(marker);
-                    return "The statistics of the upgraded database are complete.";
+                    return new Completed("The statistics of the upgraded database are complete.");
                 });
             }
-        } catch (PostgresException e) {
+        } catch (AdminException e) {
             LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
         }
     }
@@ -214,14 +226,14 @@ public final class PgGenerations implements Generations, AutoCloseable {
             return;
         }
         try {
-            removal.start("removal of an interrupted check", progress -> {
+            operations.start(OperationKind.CLEANUP, Origin.AGENT, progress -> {
                 synchronized (trialLock) {
                     UpgradeCheck.clear(steps.upgrade);
                     wayBack.clear();
                 }
-                return "The files of the interrupted check are removed.";
+                return new Completed("The files of the interrupted check are removed.");
             });
-        } catch (PostgresException e) {
+        } catch (AdminException e) {
             LOG.warn("The files of an interrupted check stay until the next one: {}", e.getMessage());
         }
     }
@@ -251,67 +263,63 @@ public final class PgGenerations implements Generations, AutoCloseable {
         return steps.installation().formerData();
     }
 
-    /** Carries out the request of an authenticated caller that concerns only this node. Blocks. */
-    public Map<String, Object> handle(Map<String, ?> request)
-            throws PostgresException, IOException, InterruptedException {
-        switch (String.valueOf(request.get("action"))) {
-            case "read" -> {
-                Optional<Manifest> manifest = steps.offered();
-                if (manifest.isEmpty()
-                        || observe().workFor(Manifest.number(request, "change")).isEmpty()) {
-                    throw new PostgresException(config.name() + " no longer offers the new data");
-                }
-                return manifest.get().read((int) Manifest.number(request, "entry"), Manifest.number(request, "offset"));
-            }
-            case "check" -> {
-                int version = (int) Manifest.number(request, "version");
-                Observation now = seen.orElseThrow(() -> new PostgresException("its agent has just started"));
-                return check.start("check for version " + version, progress -> {
-                    synchronized (trialLock) {
-                        checked = new UpgradeCheck(
-                                        steps.upgrade, now, version, Boolean.TRUE.equals(request.get("trust_schema")))
-                                .run(progress);
-                    }
-                    return "The check for version " + version + " has ended.";
-                });
-            }
-            case "checked" -> {
-                return Map.of("job", check.toJson(), "result", checked);
-            }
-            case "discard-former" -> {
-                for (Path directory : formerData()) {
-                    LOG.warn("Deleting {} on request", directory);
-                    NewData.delete(directory);
-                }
-            }
-            case "inspect" -> {}
-            default ->
-                throw new PostgresException("the action is unknown: install the same version of pgregent everywhere");
+    /** Returns a part of the new data for another member. Blocks. */
+    Piece read(PieceRef wanted) throws RefusedException, IOException {
+        Optional<Manifest> manifest = steps.offered();
+        if (manifest.isEmpty() || observe().workFor(wanted.generation()).isEmpty()) {
+            throw new RefusedException(Reason.NOT_FOUND, "it no longer offers the new data");
         }
-        return Map.of(
-                "obstacles",
+        return manifest.get().read(wanted.entry(), wanted.offset());
+    }
+
+    OperationStatus startCheck(UpgradeTrial trial, Origin origin) throws AdminException {
+        Observation now =
+                seen.orElseThrow(() -> new RefusedException(Reason.UNAVAILABLE, "its agent has just started"));
+        return operations.start(OperationKind.UPGRADE_CHECK, origin, progress -> {
+            synchronized (trialLock) {
+                return new UpgradeCheck(steps.upgrade, now, trial.version(), trial.trustSchema()).run(progress);
+            }
+        });
+    }
+
+    DataDirectories directories() throws PostgresException, IOException, InterruptedException {
+        return new DataDirectories(
                 steps.data().obstacles(),
-                "former",
                 formerData().stream().map(PgGenerations::describe).toList());
+    }
+
+    /** Deletes only directories that are still set aside, and that still contain what the operator was told. */
+    OperationStatus startRemoval(List<OldDirectory> confirmed, Origin origin)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        if (!directories().old().containsAll(confirmed)) {
+            throw Draft.stale("the old data directories have changed");
+        }
+        return operations.start(OperationKind.DISCARD_OLD_DATA, origin, progress -> {
+            progress.pointOfNoReturn();
+            for (OldDirectory directory : confirmed) {
+                LOG.warn("Deleting {} on request", directory.path());
+                NewData.delete(Path.of(directory.path()));
+            }
+            return new Completed("The old data directories of " + config.name() + " are deleted.");
+        });
     }
 
     /** Cancels the running step. The next agent repeats or undoes it. */
     @Override
     public void close() {
         thread.shutdownNow();
-        check.cancel();
-        removal.cancel();
-        analyze.cancel();
     }
 
-    private static String describe(Path former) {
+    private static OldDirectory describe(Path former) {
+        if (Files.notExists(former.resolve("global/pg_control"))) {
+            return new OldDirectory(former.toString(), OldDirectory.Content.FILES);
+        }
         boolean waits = Stream.ofNullable(
                         former.resolve("pg_wal/archive_status").toFile().list())
                 .flatMap(Stream::of)
                 .anyMatch(name -> name.matches("\\w{24}\\.ready"));
-        return former
-                + (Files.notExists(former.resolve("global/pg_control"))
-                        ? ""
-                        : waits ? " (a whole database, with WAL that is not archived)" : " (a whole database)");
+        return new OldDirectory(
+                former.toString(),
+                waits ? OldDirectory.Content.DATABASE_WITH_UNARCHIVED_WAL : OldDirectory.Content.DATABASE);
     }
 }

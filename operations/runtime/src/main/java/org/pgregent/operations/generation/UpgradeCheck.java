@@ -9,10 +9,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.UpgradeFindings;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
@@ -70,7 +70,11 @@ final class UpgradeCheck {
     private final PgConfig config;
     private final Set<String> obstacles = new LinkedHashSet<>();
     private final Set<String> notes = new LinkedHashSet<>();
-    private final Map<String, Object> result = new TreeMap<>(Map.of("obstacles", obstacles, "notes", notes));
+    private boolean lags;
+    private long holdMegabytes;
+    private List<String> lostSlots = List.of();
+    private long pauseSeconds;
+    private long walRate;
 
     UpgradeCheck(Upgrade upgrade, Observation seen, int version, boolean trustsSchema) {
         this.trustsSchema = trustsSchema;
@@ -80,7 +84,7 @@ final class UpgradeCheck {
         this.config = upgrade.files.config();
     }
 
-    Map<String, Object> run(Consumer<String> progress) throws IOException, InterruptedException {
+    UpgradeFindings run(Consumer<String> progress) throws IOException, InterruptedException {
         try {
             int present = PgVersions.ofDataDirectory(config.dataDir());
             if (version < 18 || version <= present || present < 13) {
@@ -109,7 +113,8 @@ final class UpgradeCheck {
         } catch (PostgresException e) {
             obstacles.add(String.valueOf(e.getMessage()));
         }
-        return result;
+        return new UpgradeFindings(
+                List.copyOf(obstacles), List.copyOf(notes), lags, holdMegabytes, lostSlots, pauseSeconds, walRate);
     }
 
     private void checkServer() throws PostgresException, IOException, InterruptedException {
@@ -117,11 +122,9 @@ final class UpgradeCheck {
                 Long.parseLong(upgrade.query("SELECT setting FROM pg_settings WHERE name = 'max_slot_wal_keep_size'")
                         .get(0));
         // The held standby must join before its slot fills a disk or is invalidated.
-        result.put(
-                "hold_mb",
-                Math.min(
-                        (DiskSpace.of(config.dataDir().resolve(NewData.WAL)).usable() >> 20) / 4,
-                        limit < 0 ? 9_999_999 : limit / 2));
+        holdMegabytes = Math.min(
+                (DiskSpace.of(config.dataDir().resolve(NewData.WAL)).usable() >> 20) / 4,
+                limit < 0 ? 9_999_999 : limit / 2);
         for (Path link : NewData.links(config.dataDir())) {
             NewData.list(NewData.target(link)).stream()
                     .filter(part -> part.getFileName().toString().startsWith("PG_" + version + "_"))
@@ -130,8 +133,8 @@ final class UpgradeCheck {
         obstacles.addAll(new DebianRegistration(config.dataDir(), version).obstacles());
         if (seen.postgres().isPrimary()) {
             obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
-            result.put("lost_slots", upgrade.lostSlots());
-            result.put("wal_rate", Long.parseLong(upgrade.query(WAL_RATE).get(0)));
+            lostSlots = upgrade.lostSlots();
+            walRate = Long.parseLong(upgrade.query(WAL_RATE).get(0));
             if (seen.backup().isPresent()) {
                 notes.add(
                         "The agents will take a new full backup. 'regentctl restore' needs the former version's programs for earlier times, and cannot reach those between the upgrade and that backup.");
@@ -144,7 +147,7 @@ final class UpgradeCheck {
             }
         } else if (!seen.postgres().isStreaming()
                 || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
-            result.put("lags", true);
+            lags = true;
             notes.add(config.name() + " does not stream, or delays its replay, so it will be cloned.");
         } else {
             new ReplayWait(upgrade).requireUnpaused();
@@ -353,9 +356,8 @@ final class UpgradeCheck {
         progress.accept("Rehearsing the upgrade");
         long began = System.nanoTime();
         tool.convert(former.data(), next, List.of(), any -> {});
-        result.put(
-                "seconds",
-                OTHER_STEPS.plusNanos((System.nanoTime() - began) * 5 / 4).toSeconds() + 1);
+        pauseSeconds =
+                OTHER_STEPS.plusNanos((System.nanoTime() - began) * 5 / 4).toSeconds() + 1;
     }
 
     private static RecoveryServer server(PgUpgrade tool, String name) {

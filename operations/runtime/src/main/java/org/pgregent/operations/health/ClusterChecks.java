@@ -15,6 +15,7 @@ import java.util.TreeMap;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.HealthProblem;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.MemberView;
@@ -63,7 +64,7 @@ final class ClusterChecks {
                 .forEach(findings::add);
         if (!down
                 && findings.stream()
-                        .allMatch(finding -> finding.severity() == Finding.Severity.NOTICE
+                        .allMatch(finding -> finding.severity() == HealthProblem.Severity.NOTICE
                                 || finding.check().compareTo(Check.FAILOVER) > 0)) {
             withoutSynchronousStandby().or(Forecast.of(survey)::finding).ifPresent(findings::add);
         }

@@ -6,8 +6,11 @@ import java.util.LinkedHashMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.HealthProblem;
+import org.pgregent.admin.model.HealthProblem.Severity;
 
 /**
  * A problem and its remedy.
@@ -15,14 +18,6 @@ import java.util.stream.Stream;
  * @param about the member whose loss would explain the problem, or an empty string
  */
 public record Finding(Check check, Severity severity, String problem, String remedy, String about) {
-
-    public enum Severity {
-        /** Writes have stopped or are about to stop. */
-        CRITICAL,
-        WARNING,
-        /** The operator may have chosen this, so the cluster still counts as OK. */
-        NOTICE
-    }
 
     public Finding(Check check, boolean critical, String problem, String remedy) {
         this(check, critical ? Severity.CRITICAL : Severity.WARNING, problem, remedy, "");
@@ -85,6 +80,11 @@ public record Finding(Check check, Severity severity, String problem, String rem
                 true,
                 problem.formatted(list(machines, "and")) + ", so new TLS connections fail",
                 "Run 'sudo regent renew' there or, with a CA of your own, replace the files and reload");
+    }
+
+    public HealthProblem published() {
+        return new HealthProblem(
+                check.label(), severity, problem, remedy, about.isEmpty() ? Optional.empty() : Optional.of(about));
     }
 
     public Map<String, Object> toJson() {

@@ -14,6 +14,8 @@ import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.pgregent.admin.model.HealthProblem;
+import org.pgregent.admin.model.HealthReport;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
@@ -85,10 +87,10 @@ public final class Health {
     }
 
     /** Returns the state of the cluster. It needs no DCS, because the last known members are asked directly. */
-    public Map<String, Object> ofCluster() {
+    public HealthReport ofCluster() {
         Optional<Finding> removal = removal();
         if (removal.isPresent()) {
-            return HealthJson.ofRemovedNode(name, removal.get());
+            return HealthReports.ofRemovedNode(name, removal.get());
         }
         Map<NodeName, MemberView> members = members();
         CompletableFuture<List<Dcs.Server>> dcs = dcsServers.result(AGE_MAX);
@@ -125,7 +127,7 @@ public final class Health {
         });
         Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join(), clock.wall());
         List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
-        return HealthJson.of(survey, findings, degradedFor(findings));
+        return HealthReports.of(survey, findings, degradedFor(findings));
     }
 
     /**
@@ -195,7 +197,7 @@ public final class Health {
     private synchronized Optional<Duration> degradedFor(List<Finding> findings) {
         long now = clock.monotonicNanos();
         Optional<Long> since = firstProblemNanos.filter(any -> now - lastProblemNanos < UNWATCHED_MAX.toNanos());
-        firstProblemNanos = findings.stream().allMatch(finding -> finding.severity() == Finding.Severity.NOTICE)
+        firstProblemNanos = findings.stream().allMatch(finding -> finding.severity() == HealthProblem.Severity.NOTICE)
                 ? Optional.empty()
                 : Optional.of(since.orElse(now));
         lastProblemNanos = now;

@@ -1,15 +1,27 @@
 package org.pgregent.operations.backup;
 
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
+import org.pgregent.admin.model.CopyRequest;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.RepositoryAccess;
+import org.pgregent.admin.model.RestoreTarget;
+import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.admin.protocol.Endpoints.MemberRef;
+import org.pgregent.admin.protocol.Endpoints.OperationRef;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryFindings;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryRef;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryTrial;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Evidence;
@@ -23,6 +35,8 @@ import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.host.Deadline;
+import org.pgregent.operations.dispatch.Dispatcher;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
@@ -34,6 +48,7 @@ final class BackedUpServer implements AutoCloseable {
     final PgFixture node;
     final Backups backups;
     final Path repository;
+    private final Dispatcher agent;
 
     /** Makes the request for the latest WAL fail at once. A real archiver that is stuck would take 30 s for that. */
     volatile boolean flushFails;
@@ -50,7 +65,15 @@ final class BackedUpServer implements AutoCloseable {
     BackedUpServer(Path directory) throws Exception {
         repository = directory.resolve("repository");
         node = new PgFixture(config(directory));
-        backups = new Backups(node.postgres.parts(), (member, request, timeout) -> askLeader(request));
+        agent = new TestAgents(directory).start("n1");
+        backups = new Backups(node.postgres.parts(), agent.members(), agent.registry());
+        new BackupActions(agent, backups).serve();
+        agent.answer(PeerEndpoints.RESTORE_POINT, call -> {
+            if (flushFails) {
+                throw new PostgresException("the archiver is stuck");
+            }
+            return backups.mark();
+        });
     }
 
     /** Debian's pgBackRest knows Debian's PostgreSQL, but not always the version that the other tests use. */
@@ -85,27 +108,21 @@ final class BackedUpServer implements AutoCloseable {
         node.postgres.startPrimary(settings, PgFixture.LONG);
         node.sql("CREATE TABLE orders (id int PRIMARY KEY)");
         observe(Map.of());
-        prepare(section);
+        prepare(new RepositoryRef("r1", Optional.of("production")));
         PgFixture.await(
                 "the first backup",
                 () -> backups.status().latest().isPresent() && !backups.status().busy());
         awaitNextSecond();
     }
 
-    Map<String, Object> prepare(Map<String, Object> as) throws Exception {
-        return backups.handle(
-                Map.of("action", "prepare", "backup", as, "options", List.of("repo1-path=" + repository)));
+    RepositoryFindings prepare(RepositoryRef as) throws Exception {
+        return ask(
+                PeerEndpoints.TRY_REPOSITORY,
+                new RepositoryTrial(as, RepositoryAccess.directory(repository.toString()), 14));
     }
 
-    private Map<String, Object> askLeader(Map<String, Object> request) throws PostgresException, InterruptedException {
-        if (flushFails) {
-            throw new PostgresException("the archiver is stuck");
-        }
-        try {
-            return backups.handle(request);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+    <Q extends Record, R extends Record> R ask(Endpoint<Q, R> endpoint, Q request) throws Exception {
+        return agent.members().handlers().call(endpoint, Call.of(request));
     }
 
     /** Stands in for an HA cycle of the leader, with this dynamic configuration. */
@@ -142,26 +159,22 @@ final class BackedUpServer implements AutoCloseable {
         observe(Map.of());
     }
 
-    /** Runs a job to its end, and returns its phase and its text. */
-    String run(String action, Map<String, Object> fields) throws Exception {
-        Map<String, Object> request = new HashMap<>(fields);
-        request.put("action", action);
-        backups.handle(request);
-        String kind = action.equals("backup") ? "backup" : "restore";
-        PgFixture.await(
-                "the end of the " + action, () -> !job(kind).get("phase").equals("running"));
-        String result = job(kind).get("phase") + ": " + job(kind).get("text");
+    /** Runs an operation to its end, and returns its phase and its summary. */
+    <Q extends Record> String run(Endpoint<Q, OperationStatus> endpoint, Q request) throws Exception {
+        OperationRef operation = OperationRef.of(ask(endpoint, request));
+        PgFixture.await("the end of " + request, () -> !ask(Endpoints.OPERATION, operation)
+                .isRunning());
+        OperationStatus ended = ask(Endpoints.OPERATION, operation);
+        String result = ended.phase() + ": " + ended.summary();
         System.out.println(result);
         return result;
     }
 
-    private Map<?, ?> job(String kind) throws Exception {
-        return (Map<?, ?>) backups.handle(Map.of("action", "jobs")).get(kind);
-    }
-
+    /** @param fields those of a {@link RestoreTarget} */
     String restore(Map<String, Object> fields) throws Exception {
-        run("discard", Map.of());
-        return run("restore", Map.of("target", fields));
+        run(Endpoints.DISCARD_COPY, new MemberRef(Optional.empty()));
+        RestoreTarget target = ApiJson.parseRequest(ApiJson.text(fields), RestoreTarget.class);
+        return run(Endpoints.RESTORE_COPY, new CopyRequest(target, Optional.empty(), Optional.empty(), false));
     }
 
     String ordersOfCopy() throws Exception {
@@ -218,6 +231,7 @@ final class BackedUpServer implements AutoCloseable {
     @Override
     public void close() throws PostgresException {
         backups.close();
+        agent.registry().close();
         try {
             backups.restores().copy.discard();
         } catch (InterruptedException e) {

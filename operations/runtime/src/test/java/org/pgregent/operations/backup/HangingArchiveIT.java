@@ -25,6 +25,8 @@ import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.host.ProcFs;
+import org.pgregent.operations.dispatch.Dispatcher;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.pg.PgFixture;
 
 /** A repository that never answers must not keep a server from stopping, streaming or being promoted. */
@@ -137,7 +139,8 @@ class HangingArchiveIT {
         // A command that was killed has left the beginning of the file.
         Files.write(archive.resolve(segment), Arrays.copyOf(content, 8192));
         Files.delete(hangs);
-        try (Backups backups = new Backups(a.postgres.parts(), (member, request, timeout) -> Map.of())) {
+        Dispatcher agent = new TestAgents(a.config.directories().stateDir()).start("n1");
+        try (Backups backups = new Backups(a.postgres.parts(), agent.members(), agent.registry())) {
             backups.update(new Observation(
                     a.config.name(), ClusterView.UNKNOWN, a.view(), restoring("cp " + archive + "/%f %p")));
             await(

@@ -1,6 +1,7 @@
 package org.pgregent.operations.backup;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -8,15 +9,21 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.admin.model.BackupList;
+import org.pgregent.admin.model.BackupRequest;
+import org.pgregent.admin.model.DrillRequest;
 import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.admin.model.RestoredContent;
-import org.pgregent.admin.protocol.ApiJson;
+import org.pgregent.admin.protocol.Endpoint.Empty;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryRef;
 import org.pgregent.host.StateEntry;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.config.PgConfig;
@@ -28,6 +35,8 @@ import org.pgregent.pg.sql.Connections;
 class RestoreIT {
 
     private static final Map<String, Object> LATEST = Map.of();
+
+    private static final DrillRequest DRILL = new DrillRequest(Optional.empty(), false);
 
     private BackedUpServer server;
 
@@ -43,7 +52,7 @@ class RestoreIT {
     }
 
     private BackupList list() throws Exception {
-        return ApiJson.parse(ApiJson.text(server.backups.handle(Map.of("action", "list"))), BackupList.class);
+        return server.ask(Endpoints.BACKUPS, new Empty());
     }
 
     private static Instant timeIn(String message) {
@@ -64,19 +73,19 @@ class RestoreIT {
         server.archiveOrder(4);
         assertThat(list().ranges()).extracting(BackupList.Range::timeline).containsExactly(2L, 1L);
 
-        assertThat(server.restore(Map.of("time", beforeACommit.toString()))).startsWith("done");
+        assertThat(server.restore(Map.of("time", beforeACommit.toString()))).startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2}");
         assertThat(server.restore(Map.of("time", afterTheLastCommit.toString())))
-                .startsWith("done");
+                .startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2,3}");
-        assertThat(server.restore(Map.of("timeline", 1))).startsWith("done");
+        assertThat(server.restore(Map.of("timeline", 1))).startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,2,3}");
-        assertThat(server.restore(LATEST)).startsWith("done").doesNotContain("WARNING");
+        assertThat(server.restore(LATEST)).startsWith("SUCCEEDED").doesNotContain("WARNING");
         assertThat(server.ordersOfCopy()).isEqualTo("{1,4}");
 
         // Without the first segment of timeline 2, PostgreSQL would go on with the abandoned commits.
         server.shell("rm $(ls repository/archive/main/*/00000002*/* | head -1)");
-        assertThat(server.restore(Map.of("accept_gap", true))).startsWith("done");
+        assertThat(server.restore(Map.of("accept_gap", true))).startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
@@ -90,7 +99,7 @@ class RestoreIT {
         Path placeholder = server.node.dataDir().resolve("pg_wal/archive_status/00000002.history.done");
         PgFixture.await("the archiving of the placeholder", () -> Files.exists(placeholder));
 
-        assertThat(server.restore(Map.of("timeline", 2))).startsWith("done");
+        assertThat(server.restore(Map.of("timeline", 2))).startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
 
@@ -109,7 +118,7 @@ class RestoreIT {
         assertThat(timeIn(result)).isBetween(before, after);
         assertThat(result).contains("WARNING", "the archiver is stuck");
         assertThat(server.restore(Map.of("time", Instant.now().toString())))
-                .startsWith("failed")
+                .startsWith("FAILED")
                 .contains("outside the restorable range", "the archiver is stuck");
     }
 
@@ -137,7 +146,7 @@ class RestoreIT {
         server.flushFails = true;
 
         String result = server.restore(Map.of("time", time.toString()));
-        assertThat(result).startsWith("done");
+        assertThat(result).startsWith("SUCCEEDED");
         assertThat(timeIn(result)).isBefore(time);
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
@@ -150,11 +159,11 @@ class RestoreIT {
         String file = "repository/archive/main/*/*/" + segment + "-*";
 
         server.shell("truncate -s 10 " + file);
-        assertThat(server.restore(LATEST)).startsWith("failed").contains("--accept-gap");
+        assertThat(server.restore(LATEST)).startsWith("FAILED").contains("--accept-gap");
         server.shell("rm " + file);
-        assertThat(server.restore(LATEST)).startsWith("failed").contains(segment, "--accept-gap");
+        assertThat(server.restore(LATEST)).startsWith("FAILED").contains(segment, "--accept-gap");
         assertThat(server.restore(Map.of("accept_gap", true)))
-                .startsWith("done")
+                .startsWith("SUCCEEDED")
                 .contains("WARNING");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
     }
@@ -164,18 +173,18 @@ class RestoreIT {
         String list = "ls repository/backup/main | grep F$";
         String intact = server.shell(list);
         server.archiveOrder(1);
-        server.run("backup", Map.of("full", true));
+        server.run(Endpoints.BACKUP, new BackupRequest(true));
         server.shell("rm repository/backup/main/latest/bundle/1");
 
-        assertThat(server.restore(Map.of("backup", intact))).startsWith("done");
+        assertThat(server.restore(Map.of("backup", intact))).startsWith("SUCCEEDED");
         assertThat(server.ordersOfCopy()).isEqualTo("{1}");
-        assertThat(server.restore(LATEST)).startsWith("failed").contains("--set");
-        assertThat(server.run("verify", Map.of())).startsWith("failed");
+        assertThat(server.restore(LATEST)).startsWith("FAILED").contains("--set");
+        assertThat(server.run(Endpoints.DRILL, DRILL)).startsWith("FAILED");
         PgFixture.await(
                 "a full backup",
                 () -> server.shell(list).lines().count() == 3
                         && !server.backups.status().busy());
-        assertThat(server.run("verify", Map.of())).startsWith("done");
+        assertThat(server.run(Endpoints.DRILL, DRILL)).startsWith("SUCCEEDED");
     }
 
     @Test
@@ -184,7 +193,7 @@ class RestoreIT {
         String table = server.node.query("SELECT pg_relation_filepath('orders')");
         server.restartAfter("echo damage | dd of=data/" + table + " bs=1 seek=4000 conv=notrunc");
 
-        assertThat(server.run("backup", Map.of())).contains("checksum");
+        assertThat(server.run(Endpoints.BACKUP, new BackupRequest(false))).contains("checksum");
         assertThat(server.backups.status().defects().damagedBackup()).isPresent();
         assertThat(list().backups())
                 .extracting(BackupList.Entry::checksumErrors)
@@ -205,45 +214,49 @@ class RestoreIT {
                 CREATE FUNCTION public.bt_index_check(index oid, heapallindexed boolean) RETURNS void
                     LANGUAGE plpgsql AS $$ BEGIN COPY (SELECT 1) TO '%s'; END $$""".formatted(proof));
 
-        assertThat(server.run("verify", Map.of())).startsWith("done");
+        assertThat(server.run(Endpoints.DRILL, DRILL)).startsWith("SUCCEEDED");
         assertThat(proof).doesNotExist();
     }
 
     @Test
     void aCopyIsTrustedOnlyAsLongAsItsRepository() throws Exception {
-        Map<String, Object> describe = Map.of("action", "copy");
+
         server.archiveOrder(1);
-        assertThat(server.restore(LATEST)).startsWith("done").doesNotContain("not trusted");
+        assertThat(server.restore(LATEST)).startsWith("SUCCEEDED").doesNotContain("not trusted");
 
         server.setBackupKey("trusted", false);
-        assertThat(server.backups.handle(describe).toString()).contains("not trusted");
+        assertThat(server.backups.restores().describeCopy().summary()).contains("not trusted");
         server.setBackupKey("trusted", true);
-        assertThat(server.backups.handle(describe).toString()).doesNotContain("not trusted");
+        assertThat(server.backups.restores().describeCopy().summary()).doesNotContain("not trusted");
         server.setBackupKey("id", "r2");
-        assertThat(server.backups.handle(describe).toString()).contains("not trusted");
+        assertThat(server.backups.restores().describeCopy().summary()).contains("not trusted");
     }
 
     @Test
     void theKeysOfTheRepositoryInUseAreNotForgotten() throws Exception {
-        Map<String, Object> unused = Map.of("id", "r2", "owner", "production");
+        RepositoryRef unused = new RepositoryRef("r2", Optional.of("production"));
         server.prepare(unused);
 
-        assertThat(server.backups.handle(Map.of("action", "forget", "backup", unused)))
-                .containsEntry("deleted", true);
-        assertThat(server.backups.handle(Map.of("action", "forget", "backup", Map.of("id", "r1"))))
-                .containsEntry("deleted", false);
+        server.ask(PeerEndpoints.FORGET_REPOSITORY, unused);
+        assertThat(server.shell("cd state/backup; ls *.conf")).isEqualTo("r1.conf");
+        assertThatThrownBy(() -> server.ask(PeerEndpoints.FORGET_REPOSITORY, new RepositoryRef("r1", Optional.empty())))
+                .hasMessageContaining("in use");
         assertThat(list().backups()).isNotEmpty();
     }
 
     @Test
     void aRepositoryHasOneOwner() throws Exception {
-        Map<String, Object> copy = Map.of("id", "r2", "owner", "copy");
-        assertThat(server.prepare(copy)).containsEntry("has_other_owner", true);
-        assertThat(server.prepare(Map.of("id", "r3", "owner", "production"))).containsEntry("has_other_owner", false);
+        RepositoryRef copy = new RepositoryRef("r2", Optional.of("copy"));
+        assertThat(server.prepare(copy).hasOtherOwner()).isTrue();
+        assertThat(server.prepare(new RepositoryRef("r3", Optional.of("production")))
+                        .hasOtherOwner())
+                .isFalse();
 
-        server.backups.handle(Map.of("action", "take-over", "backup", copy));
-        assertThat(server.prepare(copy)).containsEntry("has_other_owner", false);
-        assertThat(server.run("backup", Map.of())).startsWith("failed").contains("another cluster");
+        server.ask(PeerEndpoints.TAKE_OVER_REPOSITORY, copy);
+        assertThat(server.prepare(copy).hasOtherOwner()).isFalse();
+        assertThat(server.run(Endpoints.BACKUP, new BackupRequest(false)))
+                .startsWith("FAILED")
+                .contains("another cluster");
         assertThat(server.backups.status().defects().takenOver()).isTrue();
     }
 

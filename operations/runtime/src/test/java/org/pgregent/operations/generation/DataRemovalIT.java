@@ -28,6 +28,8 @@ import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.Postgres.StopMode;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
+import org.pgregent.operations.dispatch.Dispatcher;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.pg.PgFixture;
 import org.pgregent.pg.process.PgVersions;
 
@@ -38,16 +40,16 @@ class DataRemovalIT {
     private static final String SLOTS =
             "SELECT string_agg(slot_name, ',' ORDER BY slot_name) FROM pg_replication_slots";
 
-    private static final Backups.Members NOBODY = (member, request, timeout) -> Map.of();
-
     @TempDir
     Path tempDir;
 
     private PgFixture primary;
     private PgFixture standby;
+    private Dispatcher agent;
 
     @BeforeEach
     void startThePrimary() throws Exception {
+        agent = new TestAgents(tempDir).start("n1");
         primary = new PgFixture(tempDir, "a");
         standby = new PgFixture(tempDir, "b");
         primary.postgres.initialize(LOGICAL, LONG);
@@ -57,6 +59,7 @@ class DataRemovalIT {
 
     @AfterEach
     void removeNodes() throws Exception {
+        agent.registry().close();
         standby.close();
         primary.close();
     }
@@ -102,8 +105,9 @@ class DataRemovalIT {
                 PgVersions.ofDataDirectory(primary.dataDir()),
                 new WalEnd(new Timeline(1), Lsn.ZERO));
 
-        try (Backups backups = new Backups(standby.postgres.parts(), NOBODY);
-                PgGenerations generations = new PgGenerations(standby.postgres.parts(), backups, NOBODY, () -> {})) {
+        try (Backups backups = new Backups(standby.postgres.parts(), agent.members(), agent.registry());
+                PgGenerations generations = new PgGenerations(
+                        standby.postgres.parts(), backups, agent.members(), agent.registry(), () -> {})) {
             generations.beforeClone(Optional.of(present));
             cloneTheStandby(new PostgresSettings(LOGICAL.parameters(), fromBackup, List.of()));
         }
@@ -122,15 +126,11 @@ class DataRemovalIT {
                 Files.createDirectory(state.resolve("rehearsal")).resolve("old"));
         Files.createDirectories(state.resolve("way-back/data"));
 
-        try (Backups backups = new Backups(primary.postgres.parts(), NOBODY);
-                PgGenerations generations = new PgGenerations(primary.postgres.parts(), backups, NOBODY, () -> {})) {
+        try (Backups backups = new Backups(primary.postgres.parts(), agent.members(), agent.registry());
+                PgGenerations generations = new PgGenerations(
+                        primary.postgres.parts(), backups, agent.members(), agent.registry(), () -> {})) {
             generations.update(new Observation(primary.config.name(), ClusterView.UNKNOWN, primary.view(), LOGICAL));
             await("the removal", () -> Files.notExists(state.resolve("way-back")));
-            Map<?, ?> check =
-                    (Map<?, ?>) generations.handle(Map.of("action", "checked")).get("job");
-            assertThat(check.get("phase"))
-                    .as("a waiting command must not take this for its check")
-                    .isEqualTo("idle");
         }
 
         assertThat(state.resolve("rehearsal")).doesNotExist();

@@ -9,6 +9,8 @@ import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
+import org.pgregent.admin.model.HealthProblem;
+import org.pgregent.admin.model.HealthReport;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
@@ -97,7 +99,7 @@ class LagAndVersionsTest {
         assertThat(findings(cycle(config, AGENT, 0), Map.of()))
                 .filteredOn(finding -> finding.problem().contains("synchronous_cross_site"))
                 .extracting(Finding::severity)
-                .containsExactly(Finding.Severity.WARNING);
+                .containsExactly(HealthProblem.Severity.WARNING);
     }
 
     @Test
@@ -113,7 +115,7 @@ class LagAndVersionsTest {
                 Map.of(N1, CommitProbe.State.COMMITS),
                 List.of(),
                 cycle.wall());
-        assertThat(HealthJson.of(survey, List.of(), empty())).containsEntry("state", "DOWN");
+        assertThat(HealthReports.of(survey, List.of(), empty()).state()).isEqualTo(HealthReport.State.DOWN);
     }
 
     @Test

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.List;
 import org.junit.jupiter.api.Test;
+import org.pgregent.admin.model.HealthProblem;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.operations.pooler.PoolerState;
 import org.pgregent.pg.config.PgBouncerVersion;
@@ -21,7 +22,7 @@ class PoolerChecksTest {
         assertThat(findings("1.26.10", 0, 0)).isEmpty();
         assertThat(findings("2.0.0", 0, 0)).isEmpty();
         assertThat(findings("1.26.1", 0, 0)).singleElement().satisfies(finding -> {
-            assertThat(finding.severity()).isEqualTo(Finding.Severity.NOTICE);
+            assertThat(finding.severity()).isEqualTo(HealthProblem.Severity.NOTICE);
             assertThat(finding.problem()).contains("CVE-2026-145683").doesNotContain("CVE-2026-19888");
         });
     }

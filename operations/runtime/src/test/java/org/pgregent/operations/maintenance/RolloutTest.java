@@ -1,13 +1,8 @@
-package org.pgregent.ctl;
+package org.pgregent.operations.maintenance;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import java.io.ByteArrayOutputStream;
-import java.io.PrintStream;
-import java.io.StringReader;
-import java.nio.charset.StandardCharsets;
-import java.time.Clock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -15,23 +10,20 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import org.junit.jupiter.api.Test;
-import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.console.Terminal;
-import org.pgregent.ctl.rollout.Nodes;
-import org.pgregent.ctl.rollout.Rollout;
+import org.pgregent.admin.model.AdminException;
 
 class RolloutTest {
 
     private final FakeSet set = new FakeSet();
 
     @Test
-    void theLeaderIsReplacedLastAfterOneSwitchover() throws CtlException {
+    void theLeaderIsReplacedLastAfterOneSwitchover() throws AdminException, InterruptedException {
         roll();
         assertThat(set.steps).containsExactly("delete p0", "delete p2", "switchover p1", "delete p1");
     }
 
     @Test
-    void aLeaderThatIsUpToDateStays() throws CtlException {
+    void aLeaderThatIsUpToDateStays() throws AdminException, InterruptedException {
         set.outdated.remove("p1");
         roll();
         assertThat(set.steps).containsExactly("delete p0", "delete p2");
@@ -45,7 +37,7 @@ class RolloutTest {
     }
 
     @Test
-    void aBrokenReplicaIsReplacedFirst() throws CtlException {
+    void aBrokenReplicaIsReplacedFirst() throws AdminException, InterruptedException {
         set.streaming.remove("p2");
         roll();
         assertThat(set.steps).startsWith("delete p2", "delete p0");
@@ -65,10 +57,8 @@ class RolloutTest {
         assertThat(set.steps).isEmpty();
     }
 
-    private void roll() throws CtlException {
-        PrintStream unread = new PrintStream(new ByteArrayOutputStream(), true, StandardCharsets.UTF_8);
-        new Rollout(set, new Terminal(new StringReader(""), unread, unread, false, Clock.systemUTC()))
-                .run(Duration.ZERO, Duration.ZERO);
+    private void roll() throws AdminException, InterruptedException {
+        new Rollout(set, step -> {}).run(Duration.ZERO, Duration.ZERO);
     }
 
     private static final class FakeSet implements Nodes {

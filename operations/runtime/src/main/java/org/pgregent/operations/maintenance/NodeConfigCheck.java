@@ -1,12 +1,14 @@
-package org.pgregent.rest;
+package org.pgregent.operations.maintenance;
 
 import java.io.IOException;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
+import org.pgregent.admin.protocol.PeerEndpoints.ConfigFindings;
+import org.pgregent.admin.protocol.PeerEndpoints.ConfigProposal;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.MemoryLimit;
@@ -14,17 +16,17 @@ import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.pg.config.ParameterCheck;
 import org.pgregent.pg.config.PoolerSettings;
 
-/** Builds the response to {@code POST /regent/check-config}: why parts of a dynamic configuration would not work on this node. */
-public final class ConfigCheckJson {
+/** Finds out why parts of a dynamic configuration would not work on this node. */
+public final class NodeConfigCheck {
 
-    private ConfigCheckJson() {}
+    private NodeConfigCheck() {}
 
-    public static Map<String, Object> of(Map<String, ?> request, ParameterCheck check, IncludedPooler pooler) {
-        DynamicConfig proposed = new DynamicConfig(new LinkedHashMap<>(request));
-        PoolerSettings wanted = PoolerSettings.of(proposed);
+    public static ConfigFindings of(ConfigProposal proposal, ParameterCheck check, IncludedPooler pooler)
+            throws InterruptedException {
+        PoolerSettings wanted = PoolerSettings.of(new DynamicConfig(Map.of(PoolerSettings.KEY, proposal.pooler())));
         List<String> errors = new ArrayList<>(wanted.errors());
         Map<String, String> parameters = new TreeMap<>();
-        proposed.section("parameters")
+        proposal.parameters()
                 .forEach((name, value) -> parameters.put(name.toLowerCase(Locale.ROOT), String.valueOf(value)));
         try {
             if (wanted.enabled()) {
@@ -33,12 +35,9 @@ public final class ConfigCheckJson {
             if (!parameters.isEmpty()) {
                 errors.addAll(check.errors(parameters, MemoryLimit.ofThisProcess()));
             }
-            return Map.of("errors", errors);
+            return new ConfigFindings(errors, Optional.empty());
         } catch (PostgresException | IOException e) {
-            return Map.of("errors", errors, "incomplete", String.valueOf(e.getMessage()));
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return Map.of("errors", errors, "incomplete", "the agent is shutting down");
+            return new ConfigFindings(errors, Optional.of(String.valueOf(e.getMessage())));
         }
     }
 }

@@ -1,0 +1,82 @@
+package org.pgregent.operations.backup;
+
+import java.util.Comparator;
+import java.util.Optional;
+import org.pgregent.admin.model.DrillRequest;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.Secret;
+import org.pgregent.admin.protocol.Endpoint.Empty;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.admin.protocol.Endpoints.MemberRef;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryKeys;
+import org.pgregent.admin.protocol.PeerEndpoints.RepositoryTrial;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.operations.dispatch.ClusterAccess;
+import org.pgregent.operations.dispatch.Dispatcher;
+
+/** Serves the endpoints for backups, drills and copies. */
+public record BackupActions(Dispatcher dispatcher, Backups backups) {
+    public void serve() {
+        ClusterAccess cluster = dispatcher.cluster();
+        dispatcher.answer(Endpoints.REPOSITORY, call -> backups.section().status());
+        // Only the primary knows how much WAL still waits for the archiver.
+        dispatcher.answer(
+                Endpoints.BACKUPS,
+                request -> cluster.bestKnown().leaderMember().orElse(cluster.self()),
+                call -> backups.describe());
+        dispatcher.operate(Endpoints.BACKUP, dispatcher.onLeader(), backups::startBackup);
+        dispatcher.operate(Endpoints.DRILL, this::placeDrill, backups::startDrill);
+        dispatcher.operate(
+                Endpoints.RESTORE_COPY, request -> cluster.memberOrLeader(request.member()), backups::startRestore);
+        Dispatcher.Placement<MemberRef> named = request -> cluster.memberOrLeader(request.member());
+        dispatcher.answer(Endpoints.COPY, named, call -> backups.restores().describeCopy());
+        dispatcher.operate(Endpoints.DISCARD_COPY, named, (request, origin) -> backups.restores()
+                .startRemoval(origin));
+
+        RepositorySetup setup = new RepositorySetup(dispatcher);
+        dispatcher.plan(Endpoints.PLAN_ENABLE_BACKUPS, setup::placement, setup::planEnabling);
+        dispatcher.plan(
+                Endpoints.PLAN_DISABLE_BACKUPS,
+                dispatcher.here(),
+                (request, view) -> Dispatcher.Checks.none(setup.planDisabling(view)));
+        dispatcher.plan(
+                Endpoints.PLAN_TRUST_REPOSITORY,
+                dispatcher.here(),
+                (request, view) -> Dispatcher.Checks.none(setup.planTrust(view)));
+        servePeers();
+    }
+
+    private void servePeers() {
+        dispatcher.answer(PeerEndpoints.RESTORE_POINT, call -> backups.mark());
+        dispatcher.answer(PeerEndpoints.REPOSITORY_KEYS, call -> {
+            Repository repository = backups.repository(BackupSection.unused(call.request()));
+            return new RepositoryKeys(
+                    repository.options().stream().map(Secret::new).toList());
+        });
+        dispatcher.answer(PeerEndpoints.TRY_REPOSITORY, call -> {
+            RepositoryTrial trial = call.request();
+            return backups.reportsOn(BackupSection.unused(trial.ref(), trial.keepDays()))
+                    .prepare(RepositoryLines.of(trial.access()));
+        });
+        dispatcher.answer(PeerEndpoints.TAKE_OVER_REPOSITORY, call -> {
+            backups.reportsOn(BackupSection.unused(call.request())).takeOver();
+            return new Empty();
+        });
+        dispatcher.answer(PeerEndpoints.FORGET_REPOSITORY, call -> {
+            backups.forget(BackupSection.unused(call.request()));
+            return new Empty();
+        });
+    }
+
+    /** By default a standby runs the drill, to spare the primary's disk. */
+    private MemberView placeDrill(DrillRequest request) throws RefusedException {
+        ClusterView view = dispatcher.cluster().bestKnown();
+        Optional<String> standby = view.members().stream()
+                .filter(member -> member.isRunning() && !view.isLeader(member.name()))
+                .map(member -> member.name().value())
+                .min(Comparator.naturalOrder());
+        return dispatcher.cluster().memberOrLeader(request.member().or(() -> standby));
+    }
+}

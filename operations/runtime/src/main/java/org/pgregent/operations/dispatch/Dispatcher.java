@@ -1,0 +1,157 @@
+package org.pgregent.operations.dispatch;
+
+import java.io.IOException;
+import java.util.Optional;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.Confirmation;
+import org.pgregent.admin.model.FailedException;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.OutcomeUnknownException;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.port.PostgresException;
+
+/** Lets any agent accept any request: it finds a repeated one, and passes a new one on to the member that does the work. */
+public final class Dispatcher {
+    /** Chooses the member that answers a request. */
+    public interface Placement<Q> {
+        MemberView of(Q request) throws RefusedException;
+    }
+
+    /** Admits a request on its member, and starts the operation. */
+    public interface Starter<Q> {
+        OperationStatus start(Q request, Origin origin)
+                throws AdminException, PostgresException, IOException, InterruptedException;
+    }
+
+    /** Refuses a request, or returns the checks that lead to its plan. It must not block. */
+    public interface Planner<Q> {
+        Checks admit(Q request, ClusterView cluster) throws AdminException;
+    }
+
+    public interface Checks {
+        Draft run(Progress progress) throws AdminException, PostgresException, IOException, InterruptedException;
+
+        /** Returns the checks of a plan that is complete already. */
+        static Checks none(Draft draft) {
+            return progress -> draft;
+        }
+    }
+
+    private final OperationDirectory directory;
+    private final Plans plans;
+
+    public Dispatcher(ClusterAccess cluster, MemberCalls members, OperationRegistry registry, ApiSecurity security) {
+        this.directory = new OperationDirectory(cluster, members, registry, security);
+        this.plans = new Plans(cluster, directory);
+        directory.serve();
+        members.handlers().on(Endpoints.CONFIRM, this::confirm);
+    }
+
+    public ClusterAccess cluster() {
+        return directory.cluster();
+    }
+
+    public MemberCalls members() {
+        return directory.members();
+    }
+
+    public OperationRegistry registry() {
+        return directory.registry();
+    }
+
+    public OperationDirectory directory() {
+        return directory;
+    }
+
+    public ApiSecurity security() {
+        return directory.security();
+    }
+
+    public <Q> Placement<Q> here() {
+        return request -> cluster().self();
+    }
+
+    public <Q> Placement<Q> onLeader() {
+        return request -> cluster().leader();
+    }
+
+    /** Serves an endpoint on the agent that receives the request. */
+    public <Q extends Record, R extends Record> void answer(Endpoint<Q, R> endpoint, Handlers.Handler<Q, R> handler) {
+        members().handlers().on(endpoint, handler);
+    }
+
+    /** Serves an endpoint on the chosen member. */
+    public <Q extends Record, R extends Record> void answer(
+            Endpoint<Q, R> endpoint, Placement<Q> placement, Handlers.Handler<Q, R> handler) {
+        answer(endpoint, call -> call.only().isPresent() ? handler.handle(call) : passOn(endpoint, placement, call));
+    }
+
+    /** Serves an endpoint that starts an operation. A repetition is found before admission, which it might no longer pass. */
+    public <Q extends Record> void operate(
+            Endpoint<Q, OperationStatus> endpoint, Placement<Q> placement, Starter<Q> starter) {
+        answer(endpoint, call -> {
+            Origin origin = Origin.of(endpoint, call);
+            boolean isPlaced = call.only().isPresent();
+            Optional<OperationStatus> earlier = call.id().flatMap(isPlaced ? registry()::find : directory::earlier);
+            if (earlier.isPresent() && !directory.isVisible(earlier.get())) {
+                throw new RefusedException("this ID is already in use: use a new one");
+            }
+            if (earlier.isPresent()) {
+                return origin.repeating(earlier.get());
+            }
+            return isPlaced ? starter.start(call.request(), origin) : passOn(endpoint, placement, call);
+        });
+    }
+
+    /** Serves the first step of a destructive operation. */
+    public <Q extends Record> void plan(
+            Endpoint<Q, OperationStatus> endpoint, Placement<Q> placement, Planner<Q> planner) {
+        operate(endpoint, placement, (request, origin) -> {
+            ClusterView basis = cluster().read();
+            Checks checks = planner.admit(request, basis);
+            return registry()
+                    .start(OperationKind.PLAN, origin, progress -> plans.offer(basis, draft(checks, progress)));
+        });
+    }
+
+    /** Planning changes nothing, so each of its failures is a refusal. */
+    private static Draft draft(Checks checks, Progress progress)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        try {
+            return checks.run(progress);
+        } catch (FailedException | OutcomeUnknownException | PostgresException e) {
+            throw new RefusedException(String.valueOf(e.getMessage()));
+        }
+    }
+
+    private OperationStatus confirm(Call<Confirmation> call)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        Confirmation confirmation = call.request();
+        String scope = cluster().local().scope();
+        if (!confirmation.cluster().equals(scope)) {
+            throw new RefusedException(
+                    Reason.STALE_PLAN, "this is the cluster " + scope + ", not " + confirmation.cluster());
+        }
+        if (call.only().isPresent()) {
+            return plans.confirm(confirmation);
+        }
+        // The member that has made the plan may have been lost since the first confirmation.
+        Optional<OperationStatus> earlier = directory.inDcs(cluster().read(), confirmation.id());
+        if (earlier.isPresent()) {
+            return earlier.get();
+        }
+        return passOn(Endpoints.CONFIRM, request -> cluster().member(request.member()), call);
+    }
+
+    private <Q extends Record, R extends Record> R passOn(Endpoint<Q, R> endpoint, Placement<Q> placement, Call<Q> call)
+            throws AdminException, InterruptedException {
+        return members().send(placement.of(call.request()), endpoint, call, MemberCalls.SLOW);
+    }
+}

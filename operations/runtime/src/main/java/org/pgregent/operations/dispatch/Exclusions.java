@@ -1,0 +1,53 @@
+package org.pgregent.operations.dispatch;
+
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem;
+import org.pgregent.admin.model.Problem.Reason;
+
+/** Says which operations cannot run at the same time. It does no I/O. */
+public final class Exclusions {
+    /** These use a node's directories for restored copies. */
+    public static final Set<OperationKind> OF_COPIES =
+            Set.of(OperationKind.DRILL, OperationKind.RESTORE_COPY, OperationKind.DISCARD_COPY);
+
+    /** These restart the servers. */
+    private static final Set<OperationKind> OF_SERVERS = Set.of(
+            OperationKind.UPGRADE,
+            OperationKind.UPGRADE_BACK,
+            OperationKind.REPLACE_CLUSTER,
+            OperationKind.ROLLING_RESTART,
+            OperationKind.ENABLE_BACKUPS);
+
+    /** In particular, nothing may delay a failover. */
+    private static final Set<OperationKind> CONCURRENT =
+            Set.of(OperationKind.PLAN, OperationKind.PAUSE, OperationKind.FAILOVER, OperationKind.DISCARD_OLD_DATA);
+
+    private Exclusions() {}
+
+    /** Refuses an operation if one of the others is running and excludes it. */
+    public static void requireFree(OperationKind wanted, List<OperationStatus> others) throws AdminException {
+        for (OperationStatus other : others) {
+            if (other.isRunning() && exclude(wanted, other.kind())) {
+                String remedy = other.cancelable()
+                        ? "wait for it, or run 'regentctl operations --cancel " + other.id() + "'"
+                        : "wait for it";
+                String message =
+                        "the " + other.kind().description() + " is running (" + other.summary() + "): " + remedy;
+                throw new Problem(Reason.BUSY, message, Optional.of(other.id())).toException();
+            }
+        }
+    }
+
+    static boolean exclude(OperationKind one, OperationKind other) {
+        if (one == other) {
+            return !CONCURRENT.contains(one);
+        }
+        Set<OperationKind> both = Set.of(one, other);
+        return OF_COPIES.containsAll(both) || OF_SERVERS.containsAll(both);
+    }
+}

@@ -1,0 +1,174 @@
+package org.pgregent.operations.dispatch;
+
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import org.pgregent.admin.model.DataReplaced;
+import org.pgregent.admin.model.GenerationStatus;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.Result;
+import org.pgregent.admin.model.UpgradeRequest;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest;
+import org.pgregent.core.model.GenerationRequest.Kind;
+import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.Hold;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
+
+/** Presents the /regent_generation key as an operation. All agents carry that out together. It does no I/O. */
+public record GenerationReport(ClusterView cluster, GenerationKey key, Instant now) {
+    public GenerationReport(ClusterView cluster, Instant now) {
+        this(cluster, cluster.change(), now);
+    }
+
+    /** Returns the ID of the cluster's data, or zero before the first restore or upgrade. */
+    public static long generationOf(ClusterView cluster) {
+        return cluster.change().generation().map(Generation::id).orElse(0L);
+    }
+
+    public GenerationStatus status() {
+        Optional<GenerationStatus.WayBackStandby> held = Hold.of(key)
+                .map(hold -> new GenerationStatus.WayBackStandby(
+                        key.held().orElseThrow().value(), hold.expectedEnd(now, position())));
+        return new GenerationStatus(
+                generationOf(cluster),
+                held,
+                operation(),
+                key.request().upgrade().map(this::options),
+                summary());
+    }
+
+    private UpgradeRequest options(GenerationRequest.ToVersion upgrade) {
+        return new UpgradeRequest(
+                upgrade.version(),
+                upgrade.hold().map(hold -> hold.name().value()),
+                upgrade.hold().isEmpty(),
+                Optional.empty(),
+                Optional.of(key.request().pause().toSeconds()),
+                !upgrade.lostSlots().isEmpty(),
+                upgrade.trustSchema(),
+                !key.request().drain());
+    }
+
+    public Optional<OperationStatus> operation() {
+        if (key.change() == 0) {
+            return Optional.empty();
+        }
+        OperationKind kind =
+                switch (key.kind()) {
+                    case RESTORE -> OperationKind.REPLACE_CLUSTER;
+                    case UPGRADE -> OperationKind.UPGRADE;
+                    case BACK -> OperationKind.UPGRADE_BACK;
+                };
+        OperationStatus.Phase phase =
+                switch (key.stage()) {
+                    case DONE -> OperationStatus.Phase.SUCCEEDED;
+                    case ABORTED ->
+                        key.progress().canceled() ? OperationStatus.Phase.CANCELED : OperationStatus.Phase.FAILED;
+                    default -> OperationStatus.Phase.RUNNING;
+                };
+        return Optional.of(new OperationStatus(
+                key.request().operation().orElse(Long.toString(key.change())),
+                kind,
+                Optional.empty(),
+                Map.of("action", Endpoints.CONFIRM.path()),
+                phase,
+                key.isUndecided(),
+                Instant.ofEpochMilli(key.change()),
+                Optional.empty(),
+                progress(),
+                result(),
+                problem()));
+    }
+
+    private Optional<Result> result() {
+        if (key.stage() != Stage.DONE) {
+            return Optional.empty();
+        }
+        Optional<DataReplaced.WalPosition> end = key.progress()
+                .checkpoint()
+                .map(GenerationKey.Checkpoint::at)
+                .map(at -> new DataReplaced.WalPosition(
+                        at.timeline().number(), at.position().bytes()));
+        String summary = key.kind() == Kind.RESTORE ? "The cluster runs on the restored data." : summary();
+        return key.generation().map(data -> new DataReplaced(data.id(), data.version(), end, summary));
+    }
+
+    private Optional<Problem> problem() {
+        if (key.stage() != Stage.ABORTED) {
+            return Optional.empty();
+        }
+        String message =
+                "the " + key.kind().description() + " was aborted, and the cluster goes on with its data as it was: "
+                        + key.progress().reason();
+        return Optional.of(
+                new Problem(key.progress().canceled() ? Reason.CANCELED : Reason.FAILED, message, Optional.empty()));
+    }
+
+    private List<String> progress() {
+        if (!key.isUnderWay()) {
+            return List.of();
+        }
+        List<String> lines = new ArrayList<>();
+        lines.add(
+                switch (key.stage()) {
+                    case PREPARING -> "Preparing, while clients work";
+                    case CONVERTING -> "The primary is stopped";
+                    case COMMITTED, STARTING -> "Past the point of no return; starting the new data";
+                    default -> "Waiting for the standbys";
+                });
+        for (MemberView member : cluster.members()) {
+            member.generation()
+                    .flatMap(view -> view.workFor(key.change()))
+                    .flatMap(GenerationReport::describe)
+                    .ifPresent(text -> lines.add(member.name() + ": " + text));
+        }
+        return lines;
+    }
+
+    private static Optional<String> describe(GenerationView.Work work) {
+        return work.text().isEmpty() ? work.data().map(data -> "has the new data") : Optional.of(work.text());
+    }
+
+    private String summary() {
+        if (key.stage() == Stage.UNKNOWN) {
+            return "This agent cannot read the key /regent_generation: "
+                    + key.progress().reason() + ".";
+        }
+        if (key.isUnderWay()) {
+            return "The " + key.kind().description() + " is running.";
+        }
+        List<String> sentences = new ArrayList<>();
+        if (key.stage() == Stage.ABORTED) {
+            sentences.add("The last " + key.kind().description() + " was aborted: "
+                    + key.progress().reason() + ".");
+        }
+        sentences.add(key.generation()
+                .map(data -> "The cluster runs PostgreSQL " + data.version() + ".")
+                .orElse("The cluster has not been upgraded."));
+        Optional<Hold> hold = Hold.of(key);
+        if (hold.isPresent()) {
+            sentences.add(key.held().orElseThrow() + " keeps the old version "
+                    + hold.get().describeEnd(now, position()) + ".");
+            sentences.add("Run 'regentctl upgrade --finish' when your applications work, or else '--back'.");
+        } else if (key.stage() == Stage.DONE && key.kind() != Kind.RESTORE) {
+            sentences.add("No standby is held, so there is no way back.");
+            sentences.add("'regentctl upgrade --finish' deletes any old data directories.");
+        }
+        return String.join(" ", sentences);
+    }
+
+    private Lsn position() {
+        return cluster.optime().orElse(Lsn.ZERO);
+    }
+}

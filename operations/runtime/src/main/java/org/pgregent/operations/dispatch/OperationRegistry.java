@@ -1,0 +1,194 @@
+package org.pgregent.operations.dispatch;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Predicate;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.OperationKind;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.port.PostgresException;
+import org.pgregent.host.Deadline;
+import org.pgregent.host.StateEntry;
+import org.pgregent.host.net.OwnThreads;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Runs this agent's operations, and remembers the recent ones across a restart. Each is recorded before its work begins,
+ * so that a repeated request finds it. Thread-safe; only {@link #stopAndWait} and {@link #close} block.
+ */
+public final class OperationRegistry implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(OperationRegistry.class);
+
+    /** The limit is for each kind, so that frequent work does not displace rare work. */
+    static final int KEPT_OF_EACH_KIND = 10;
+
+    private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
+
+    /** @param otherIds those of later requests that have found the operation running */
+    record Saved(OperationStatus status, List<String> otherIds) {}
+
+    record History(Map<String, Saved> operations) {}
+
+    static final StoredFormat<History> FORMAT = new StoredFormat<>(History.class, 1);
+
+    private final String member;
+    private final Path file;
+    private final Object fileLock = new Object();
+    private final List<LocalOperation> operations = new CopyOnWriteArrayList<>();
+    private volatile boolean closed;
+
+    public OperationRegistry(NodeName member, Path stateDir) {
+        this.member = member.value();
+        this.file = StateEntry.OPERATIONS.in(stateDir);
+        try {
+            for (Saved saved :
+                    FORMAT.read(file).map(History::operations).orElse(Map.of()).values()) {
+                operations.add(new LocalOperation(saved));
+            }
+        } catch (IOException e) {
+            LOG.warn(
+                    "The operations from before this start are unknown, because {} cannot be read: {}",
+                    file,
+                    e.getMessage());
+        }
+    }
+
+    /** Starts the work, or returns the operation that has this ID or is running for an equal request. */
+    public OperationStatus start(OperationKind kind, Origin origin, OperationBody body) throws AdminException {
+        return start(kind, origin, origin::asksTheSameAs, body);
+    }
+
+    /** Starts the work, unless any operation of this kind is running, which then serves this request too. */
+    public OperationStatus startOrJoin(OperationKind kind, Origin origin, OperationBody body) throws AdminException {
+        return start(kind, origin, running -> true, body);
+    }
+
+    private synchronized OperationStatus start(
+            OperationKind kind, Origin origin, Predicate<Origin> fits, OperationBody body) throws AdminException {
+        if (closed) {
+            throw new RefusedException(Reason.UNAVAILABLE, "the agent of " + member + " is shutting down");
+        }
+        Optional<OperationStatus> earlier = origin.id().flatMap(this::find);
+        if (earlier.isPresent()) {
+            return origin.repeating(earlier.get());
+        }
+        List<LocalOperation> running = running(Set.of(kind));
+        for (LocalOperation other : running) {
+            if (other.join(origin, fits)) {
+                return other.status();
+            }
+        }
+        Exclusions.requireFree(kind, list());
+        if (running.size() >= KEPT_OF_EACH_KIND) {
+            throw new RefusedException(
+                    Reason.BUSY, member + " is running too many such operations: see 'regentctl operations'");
+        }
+        forgetOldest(kind);
+        LocalOperation operation = new LocalOperation(member, kind, origin);
+        operations.add(operation);
+        OwnThreads.start("operation", () -> {
+            save();
+            operation.run(body);
+            save();
+        });
+        return operation.status();
+    }
+
+    private void forgetOldest(OperationKind kind) {
+        List<LocalOperation> ended = operations.stream()
+                .filter(each -> each.status().kind() == kind && !each.status().isRunning())
+                .toList();
+        if (ended.size() >= KEPT_OF_EACH_KIND) {
+            operations.remove(ended.get(0));
+        }
+    }
+
+    /** A failure is only logged, because a full disk must not prevent the operation that frees it. */
+    private void save() {
+        synchronized (fileLock) {
+            // The file may already belong to the next agent.
+            if (closed) {
+                return;
+            }
+            Map<String, Saved> all = new LinkedHashMap<>();
+            operations.stream()
+                    .map(LocalOperation::saved)
+                    .forEach(saved -> all.put(saved.status().id(), saved));
+            try {
+                FORMAT.write(file, new History(all));
+            } catch (IOException e) {
+                LOG.warn("A restarted agent would not know the latest operations: {}", e.toString());
+            }
+        }
+    }
+
+    /** Returns the operations, the oldest first. */
+    public List<OperationStatus> list() {
+        return operations.stream().map(LocalOperation::status).toList();
+    }
+
+    public Optional<OperationStatus> find(String id) {
+        return named(id).map(LocalOperation::status);
+    }
+
+    public Optional<OperationStatus> latest(OperationKind kind) {
+        return list().stream().filter(each -> each.kind() == kind).reduce((earlier, later) -> later);
+    }
+
+    public boolean isRunning(Set<OperationKind> kinds) {
+        return !running(kinds).isEmpty();
+    }
+
+    OperationStatus cancel(String id) throws RefusedException {
+        LocalOperation operation =
+                named(id).orElseThrow(() -> new RefusedException(Reason.NOT_FOUND, member + " has no operation " + id));
+        operation.cancel();
+        return operation.status();
+    }
+
+    /** Cancels the running operations of these kinds for the agent's own reason. */
+    public void stop(Set<OperationKind> kinds, String why) {
+        running(kinds).forEach(operation -> operation.stop(operation.cancellation(why)));
+    }
+
+    public void stopAndWait(Set<OperationKind> kinds, String why) throws PostgresException, InterruptedException {
+        for (LocalOperation operation : running(kinds)) {
+            operation.stop(operation.cancellation(why));
+            if (!operation.awaitEnd(Deadline.in(STOP_TIMEOUT))) {
+                throw new PostgresException("the " + operation.status().kind().description() + " on " + member
+                        + " is canceled, but has not ended yet: try again later");
+            }
+        }
+    }
+
+    private List<LocalOperation> running(Set<OperationKind> kinds) {
+        return operations.stream()
+                .filter(each -> each.status().isRunning()
+                        && kinds.contains(each.status().kind()))
+                .toList();
+    }
+
+    private Optional<LocalOperation> named(String id) {
+        return operations.stream().filter(each -> each.hasId(id)).findFirst();
+    }
+
+    /** Waits for a write of the file that has begun. */
+    @Override
+    public void close() {
+        synchronized (fileLock) {
+            closed = true;
+        }
+        running(Set.of(OperationKind.values())).forEach(operation -> operation.stop(operation.interruption()));
+    }
+}

@@ -1,0 +1,99 @@
+package org.pgregent.operations.dispatch;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.Confirmation;
+import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Plan;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.SystemId;
+import org.pgregent.core.port.PostgresException;
+
+/**
+ * The plans that wait for their confirmation. A destructive operation has no other entry, so no caller can skip its checks.
+ * Plans are only in memory, because they may contain a repository's keys. Thread-safe.
+ */
+final class Plans {
+    private static final Duration VALIDITY = Duration.ofHours(1);
+
+    /** The data that a plan is about. Even an aborted request for another generation changes it. */
+    private record Binding(Optional<SystemId> system, long generation, long lastChange) {
+        static Binding of(ClusterView cluster) {
+            return new Binding(
+                    cluster.systemId(),
+                    GenerationReport.generationOf(cluster),
+                    cluster.change().change());
+        }
+    }
+
+    private record Pending(Plan plan, Binding binding, Draft.Execution execution) {}
+
+    private final ClusterAccess cluster;
+    private final OperationDirectory directory;
+    private final Map<String, Pending> pending = new ConcurrentHashMap<>();
+
+    Plans(ClusterAccess cluster, OperationDirectory directory) {
+        this.cluster = cluster;
+        this.directory = directory;
+    }
+
+    /** @param basis the state from before the planner's checks */
+    Plan offer(ClusterView basis, Draft draft) {
+        forgetExpired();
+        Binding binding = Binding.of(basis);
+        Confirmation confirmation = new Confirmation(
+                Call.newId(), cluster.me().value(), cluster.local().scope(), binding.generation(), draft.target());
+        Plan plan = new Plan(
+                draft.kind(),
+                draft.summary(),
+                draft.losses(),
+                draft.notes(),
+                cluster.clock().wall().plus(VALIDITY),
+                confirmation);
+        pending.put(confirmation.id(), new Pending(plan, binding, draft.execution()));
+        return plan;
+    }
+
+    /** The lock makes the second of two equal confirmations find the operation of the first. */
+    synchronized OperationStatus confirm(Confirmation confirmation)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        forgetExpired();
+        ClusterView now = cluster.read();
+        String id = confirmation.id();
+        Optional<OperationStatus> earlier = directory.registry().find(id).or(() -> directory.inDcs(now, id));
+        if (earlier.isPresent()) {
+            return earlier.get();
+        }
+        Pending found = pending.get(id);
+        if (found == null) {
+            throw new RefusedException(
+                    Reason.STALE_PLAN,
+                    "the plan " + id + " has expired or was used, or the agent was restarted: make a new one");
+        }
+        if (!found.plan().confirmation().equals(confirmation)) {
+            throw new RefusedException(
+                    Reason.STALE_PLAN, "the confirmation names another cluster, generation or target than its plan");
+        }
+        if (!found.binding().equals(Binding.of(now))) {
+            throw Draft.stale("another restore or upgrade has been requested");
+        }
+        OperationStatus started =
+                found.execution().start(now, new Origin(Optional.of(id), Endpoints.CONFIRM.path(), confirmation));
+        pending.remove(id);
+        return started;
+    }
+
+    private void forgetExpired() {
+        Instant now = cluster.clock().wall();
+        pending.values().removeIf(each -> each.plan().expires().isBefore(now));
+    }
+}

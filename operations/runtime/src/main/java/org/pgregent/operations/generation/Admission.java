@@ -1,0 +1,148 @@
+package org.pgregent.operations.generation;
+
+import java.util.List;
+import java.util.Optional;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
+import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationKey.Stage;
+import org.pgregent.core.model.GenerationRequest.Kind;
+import org.pgregent.core.model.MemberView;
+import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.NodeView;
+import org.pgregent.core.model.Settings;
+import org.pgregent.operations.dispatch.ClusterAccess;
+
+/**
+ * Says whether the state of the cluster permits a restore, an upgrade, or one of the steps after it. Each check runs for the
+ * plan, and again for its confirmation. It does no I/O.
+ *
+ * @param node the member that is asked
+ */
+record Admission(ClusterView cluster, Settings settings, NodeView node) {
+    static Admission of(ClusterAccess access, ClusterView cluster) throws RefusedException {
+        return new Admission(
+                cluster, access.settingsOf(cluster), access.lastCycle().node());
+    }
+
+    Optional<NodeName> primary() {
+        return cluster.leaderMember()
+                .filter(leader -> leader.isRunning() && leader.reportsPrimary())
+                .map(MemberView::name);
+    }
+
+    void ofRestore() throws RefusedException {
+        ofAnyChange(Kind.RESTORE);
+    }
+
+    void ofUpgrade() throws RefusedException {
+        ofAnyChange(Kind.UPGRADE);
+        require(
+                primary().equals(Optional.of(node.name())),
+                node.name() + " is not running as the primary: see 'regentctl health'");
+    }
+
+    /** @param inPlace the members that get the new data without being cloned */
+    void ofUpgrade(List<NodeName> inPlace, Optional<NodeName> hold) throws RefusedException {
+        ofUpgrade();
+        List<MemberView> standbys = cluster.members().stream()
+                .filter(member ->
+                        inPlace.contains(member.name()) && !member.name().equals(node.name()))
+                .toList();
+        List<NodeName> synchronous = standbys.stream()
+                .filter(member -> !member.tags().noSync() && !member.tags().noStream())
+                .map(MemberView::name)
+                .toList();
+        boolean strict = settings.sync().strict();
+        require(
+                !strict || !synchronous.isEmpty(),
+                "with synchronous_mode_strict, commits would wait until a standby is cloned: see 'regentctl health'");
+        if (hold.isEmpty()) {
+            return;
+        }
+        NodeName held = hold.get();
+        require(
+                standbys.stream()
+                        .anyMatch(member ->
+                                member.name().equals(held) && !member.tags().noFailover()),
+                held + " is not a standby that streams without a delay and may be promoted: name another with --hold");
+        require(
+                settings.sync().isOn() || node.postgres().sync().names().isEmpty(),
+                "your own synchronous_standby_names may need the held standby: add --no-hold");
+        require(
+                settings.useSlots(),
+                "without postgresql.use_slots, nothing retains the WAL for a held standby: add --no-hold");
+        require(
+                !strict || !synchronous.equals(List.of(held)),
+                "with synchronous_mode_strict, commits would wait for the held standby: add --no-hold");
+    }
+
+    /** After the point of no return only the held standby can lead, so it must be able to. */
+    void ofWayBack() throws RefusedException {
+        ofAnyChange(Kind.BACK);
+        require(key().isHeld(node.name()), node.name() + " no longer has the old version");
+        require(
+                !settings.sync().strict(),
+                "commits would wait until a standby is cloned:"
+                        + " first run 'regentctl edit-config -s synchronous_mode_strict=false'");
+        require(!node.tags().noFailover(), node.name() + " has the tag nofailover: remove it");
+        require(node.guard().allowsLeading(), node.name() + " has no working guard or watchdog: see its log");
+    }
+
+    /** A held standby that joins while there is no primary could be elected without the commits since the upgrade. */
+    void ofFinish() throws RefusedException {
+        requireReadableKey();
+        require(key().held().isPresent(), "no standby keeps the old version, so there is no upgrade to finish");
+        boolean hasNoCommitYet = key().stage() == Stage.COMMITTED;
+        require(
+                hasNoCommitYet || isServing(),
+                "the held standby stays the way back until the new version has a primary: see 'regentctl health'");
+    }
+
+    void ofDiscard() throws RefusedException {
+        requireReadableKey();
+        require(
+                isServing(),
+                "the old data directories are kept until the new data has a primary: see 'regentctl health'");
+    }
+
+    private boolean isServing() {
+        return !key().isUnderWay() && primary().isPresent();
+    }
+
+    private void ofAnyChange(Kind kind) throws RefusedException {
+        requireReadableKey();
+        // New data that never gets a primary must not prevent the restore or the return that would help.
+        boolean isWayOut = key().isStarting() && kind != Kind.UPGRADE;
+        if (key().isUnderWay() && !isWayOut) {
+            throw new RefusedException(Reason.BUSY, "the " + key().kind().description() + " is still running");
+        }
+        require(
+                kind == Kind.BACK || key().held().isEmpty(),
+                "the last upgrade is not finished: run 'regentctl upgrade --finish' or '--back'");
+        require(!cluster.isStandbyCluster(), "a standby cluster has the data of its source: do this there");
+        require(!settings.paused(), "the cluster is paused: run 'regentctl resume'");
+        require(cluster.member(node.name()).isPresent(), node.name() + " is not a member now: try again later");
+        for (MemberView member : cluster.members()) {
+            require(member.runsPgregent(), member.name() + " runs Patroni: replace that agent first");
+        }
+    }
+
+    private void requireReadableKey() throws RefusedException {
+        require(
+                key().stage() != Stage.UNKNOWN,
+                "this agent cannot read the key /regent_generation ("
+                        + key().progress().reason() + "): install the latest version of pgregent");
+    }
+
+    private GenerationKey key() {
+        return cluster.change();
+    }
+
+    private static void require(boolean condition, String otherwise) throws RefusedException {
+        if (!condition) {
+            throw new RefusedException(otherwise);
+        }
+    }
+}
