@@ -50,9 +50,9 @@ class DisasterIT {
         n3.run(
                 "mv /usr/bin/sync /usr/bin/sync.real; printf '#!/bin/sh\\nsleep 600' >/usr/bin/sync; chmod 755 /usr/bin/sync");
         SetupProcess canceled = n2.start("regentctl restore --replace-cluster --member n1 --no-drain", "main\n");
-        canceled.awaitOutput("carrying out");
+        canceled.awaitOutput("The agents are running");
         SetupProcess repeated = n1.start(replace.strip() + " --to '" + early + "'", "");
-        repeated.awaitOutput("carrying out");
+        repeated.awaitOutput("The agents are running");
         assertThat(n1.start(replace.strip() + " --to '" + late + "'", "").exitsWith(1))
                 .contains("another copy");
         n3.run("regentctl restore --cancel; mv /usr/bin/sync.real /usr/bin/sync");
@@ -79,7 +79,7 @@ class DisasterIT {
 
         // The first choice was too early. The agents go on without the operator's terminal.
         SetupProcess interrupted = n3.start("regentctl restore --replace-cluster --to '" + late + "'", "main\n");
-        interrupted.awaitOutput("carrying out");
+        interrupted.awaitOutput("The agents are running");
         n3.run("pkill -KILL -f 'restore --replace-[c]luster'");
         n1.awaitTrue("sum(id) = 3 FROM orders");
         n1.awaitStandbys();

@@ -238,7 +238,7 @@ class MajorUpgradeIT {
 
         SetupProcess upgrade = n1.start("regentctl upgrade --new-version 18 --force --hold n3 --hold-hours 9999", "");
         upgrade.awaitOutput("Rehearsing");
-        upgrade.awaitOutput("carrying out");
+        upgrade.awaitOutput("The agents are running");
         upgrade.awaitOutput("n2: waiting until its replay has caught up");
         assertThat(n1.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
         n2.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
@@ -269,7 +269,7 @@ class MajorUpgradeIT {
             throws Exception {
         primary.run("rm -f /tmp/hangs; echo " + step + " >/run/hang");
         SetupProcess running = operator.start(command, "");
-        running.awaitOutput("carrying out");
+        running.awaitOutput("The agents are running");
         primary.await("test -e /tmp/hangs", "");
         primary.powerOff();
         primary.run(": >/run/hang");
