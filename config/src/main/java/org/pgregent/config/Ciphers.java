@@ -80,7 +80,10 @@ public final class Ciphers {
         return ALL.contains(token) || Stream.of(token.split("\\+")).allMatch(suite.traits()::contains);
     }
 
-    /** Derives the OpenSSL name and groups: {@code TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384} becomes {@code ECDHE-RSA-AES256-GCM-SHA384}. */
+    /**
+     * Derives the OpenSSL name and groups: {@code TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384} becomes {@code
+     * ECDHE-RSA-AES256-GCM-SHA384}.
+     */
     private static Suite suite(String jdkName) {
         String[] halves = jdkName.substring("TLS_".length()).split("_WITH_");
         String exchange = halves[0];

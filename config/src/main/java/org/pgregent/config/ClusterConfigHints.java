@@ -9,7 +9,10 @@ import org.pgregent.core.agent.StatusBoard;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Warns about keys in the dynamic configuration that are ignored. A warning is not repeated while its key stays unchanged. */
+/**
+ * Warns about keys in the dynamic configuration that are ignored. A warning is not repeated while its key stays
+ * unchanged.
+ */
 public final class ClusterConfigHints {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterConfigHints.class);

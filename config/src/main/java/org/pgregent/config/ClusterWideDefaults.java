@@ -54,7 +54,10 @@ public final class ClusterWideDefaults {
         return found;
     }
 
-    /** Adds the cluster-wide values for the keys that the local configuration does not set. An invalid value is logged and skipped. */
+    /**
+     * Adds the cluster-wide values for the keys that the local configuration does not set. An invalid value is logged
+     * and skipped.
+     */
     public static LauncherConfig applyTo(LauncherConfig local, Map<String, Object> clusterValues) {
         LauncherConfig config = local;
         Document merged = local.document();
@@ -80,7 +83,9 @@ public final class ClusterWideDefaults {
         return config;
     }
 
-    /** Requires a {@code postgres} executable, without which this node could neither start nor cleanly stop its server. */
+    /**
+     * Requires a {@code postgres} executable, without which this node could neither start nor cleanly stop its server.
+     */
     private static void requireServer(PgConfig.Directories directories, List<String> problems) {
         try {
             new Programs(directories.binDir(), directories.binNames()).find("postgres");

@@ -45,8 +45,8 @@ public final class ConfigReloader {
             logChanges(diff);
             next.hints(catalog).forEach(LOG::warn);
         } catch (ConfigException e) {
-            LOG.error(
-                    "Configuration reload failed with the following errors; the previous configuration stays in effect");
+            LOG.error("Configuration reload failed with the following errors;"
+                    + " the previous configuration stays in effect");
             e.problems().forEach(LOG::error);
         }
     }

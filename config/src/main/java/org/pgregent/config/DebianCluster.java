@@ -31,9 +31,9 @@ public final class DebianCluster {
                 .filter(directory -> isAutomatic(directory.resolve("start.conf")))
                 .filter(directory -> isSame(directory, configDir) || isSame(dataDir, dataOf(directory)))
                 .findFirst()
-                .map(
-                        directory -> directory.resolve("start.conf")
-                                + " is set to auto, so Debian starts this PostgreSQL at boot, outside the agent's control. Change it to manual");
+                .map(directory -> directory.resolve("start.conf")
+                        + " is set to auto, so Debian starts this PostgreSQL at boot,"
+                        + " outside the agent's control. Change it to manual");
     }
 
     private static Stream<Path> listDirectory(Path directory) {

@@ -19,7 +19,8 @@ public final class HarmlessSettings {
 
     private static final Pattern AGENT =
             Pattern.compile("ttl|loop_wait|retry_timeout|pause|failsafe_mode|check_timeline"
-                    + "|synchronous_(mode|mode_strict|node_count)|manage_synchronized_standby_slots|member_slots_ttl|ignore_slots"
+                    + "|synchronous_(mode|mode_strict|node_count)"
+                    + "|manage_synchronized_standby_slots|member_slots_ttl|ignore_slots"
                     + "|(primary|master)_(start|stop)_timeout|primary_race_backoff|maximum_lag_on_(failover|syncnode)"
                     + "|max_timelines_history|synchronous_cross_site");
 
@@ -36,10 +37,12 @@ public final class HarmlessSettings {
 
     /** The families of parameters for resources, planning, WAL, vacuum, statistics, logging and locales. */
     private static final Pattern PARAMETER = Pattern.compile("(autovacuum|vacuum|bgwriter|checkpoint|commit|enable|geqo"
-            + "|max|min|effective|maintenance|parallel|tcp|track|wal|recovery_min|recovery_prefetch|hot_standby|idle|io|lc|gin"
+            + "|max|min|effective|maintenance|parallel|tcp|track|wal"
+            + "|recovery_min|recovery_prefetch|hot_standby|idle|io|lc|gin"
             + "|huge|pg_stat_statements\\.\\w+|auto_explain\\.\\w+)(_\\w+)?"
             + "|\\w+_(buffers|mem|memory|cost|timeout|limit|delay|fraction|multiplier|after)"
-            + "|log_(?!directory$|file)\\w+|logging_collector|jit|archive_mode|synchronous_commit|sync_replication_slots"
+            + "|log_(?!directory$|file)\\w+|logging_collector|jit"
+            + "|archive_mode|synchronous_commit|sync_replication_slots"
             + "|full_page_writes|summarize_wal|(superuser_)?reserved_connections|restart_after_crash|compute_query_id"
             + "|default_(statistics_target|transaction_\\w+|toast_compression|text_search_config)|plan_cache_mode"
             + "|constraint_exclusion|client_(min_messages|connection_check_interval)|datestyle|intervalstyle|timezone"

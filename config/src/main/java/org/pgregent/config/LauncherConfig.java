@@ -216,7 +216,9 @@ public record LauncherConfig(
         }
     }
 
-    /** Returns the local {@code postgresql} settings that override the dynamic configuration and are not in PgConfig. */
+    /**
+     * Returns the local {@code postgresql} settings that override the dynamic configuration and are not in PgConfig.
+     */
     public Map<String, Object> postgresql() {
         Map<String, Object> own = new LinkedHashMap<>();
         for (String key : LOCAL_OVERRIDES) {
@@ -248,7 +250,9 @@ public record LauncherConfig(
         return "postgres://" + postgres.network().connect() + databasePath();
     }
 
-    /** Returns the {@code proxy_url} that this node publishes. The address is not parsed, because only clients use it. */
+    /**
+     * Returns the {@code proxy_url} that this node publishes. The address is not parsed, because only clients use it.
+     */
     public Optional<String> proxyUrl() {
         return document.at(List.of("postgresql", "proxy_address"))
                 .map(String::valueOf)

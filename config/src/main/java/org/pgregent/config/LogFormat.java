@@ -13,7 +13,10 @@ public final class LogFormat {
     private static final Pattern PLACEHOLDER =
             Pattern.compile("%(?:%|\\((\\w+)\\)([-0+ #]*)(\\d{0,3})(?:\\.(\\d{1,2}))?(\\w))");
 
-    /** A segment of a log line: literal text if {@code field} is empty, otherwise a field with its format specifier in {@code text}. */
+    /**
+     * A segment of a log line: literal text if {@code field} is empty, otherwise a field with its format specifier in
+     * {@code text}.
+     */
     public record Part(String text, String field) {}
 
     /** The attribute names of Python's LogRecord. */

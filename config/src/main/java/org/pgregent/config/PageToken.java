@@ -11,7 +11,10 @@ import javax.crypto.SecretKeyFactory;
 import javax.crypto.spec.PBEKeySpec;
 import javax.crypto.spec.SecretKeySpec;
 
-/** Issues and checks the tokens that open the status page. Every member accepts them, until they expire or the password changes. */
+/**
+ * Issues and checks the tokens that open the status page. Every member accepts them, until they expire or the password
+ * changes.
+ */
 public final class PageToken {
 
     private static final int ITERATIONS = 50_000;

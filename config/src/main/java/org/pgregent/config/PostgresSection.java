@@ -52,7 +52,10 @@ final class PostgresSection {
         return dataDir;
     }
 
-    /** Parses the section and adds any errors to {@code problems}. After an error, the result is empty or must not be used. */
+    /**
+     * Parses the section and adds any errors to {@code problems}. After an error, the result is empty or must not be
+     * used.
+     */
     Optional<PgConfig> read(String scope, NodeName name, Path dataDir, Path stateDir, Section bootstrap) {
         // An invalid listen address has already been recorded. Continue with a placeholder to find further errors.
         Network network = network().orElse(new Network(List.of("localhost"), 5432, new HostAndPort("localhost", 5432)));
@@ -108,7 +111,9 @@ final class PostgresSection {
         return options.accepted();
     }
 
-    /** Returns the custom method that {@code bootstrap.method} names, or empty (use initdb) if it defines no command. */
+    /**
+     * Returns the custom method that {@code bootstrap.method} names, or empty (use initdb) if it defines no command.
+     */
     private static Optional<PgConfig.CustomBootstrap> custom(Section bootstrap) {
         String name = bootstrap.textOrDefault("method");
         if (name.equals("initdb")) {

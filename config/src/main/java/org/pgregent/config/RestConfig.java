@@ -71,7 +71,9 @@ public record RestConfig(
         ORIGINAL
     }
 
-    /** Parses the {@code restapi} section. The {@code ctl} section supplies the settings for requests to other members. */
+    /**
+     * Parses the {@code restapi} section. The {@code ctl} section supplies the settings for requests to other members.
+     */
     static RestConfig read(Section section, Section ctl) {
         HostPort listen = address(
                         section,

@@ -107,7 +107,8 @@ public record ServerList(long version, int highestId, List<Server> servers) {
         long databases = servers.stream().filter(each -> !each.witness()).count();
         long failures = Math.min((servers.size() - 1) / 2, databases - 1);
         return failures < 1
-                ? "The cluster does not survive the loss of a machine. That takes three machines, two of them with PostgreSQL; add them with 'regent invite'."
+                ? "The cluster does not survive the loss of a machine."
+                        + " That takes three machines, two of them with PostgreSQL; add them with 'regent invite'."
                 : "With all " + servers.size() + " machines running, the cluster survives the loss of "
                         + (failures == 1 ? "one machine." : failures + " machines.");
     }

@@ -14,7 +14,10 @@ public final class StateDirectory {
 
     private StateDirectory() {}
 
-    /** Returns the default state directory. It is a sibling of the data directory: on the same disk, but outside PostgreSQL's files. */
+    /**
+     * Returns the default state directory. It is a sibling of the data directory: on the same disk, but outside
+     * PostgreSQL's files.
+     */
     public static Path defaultFor(Path dataDir) {
         Path parent = dataDir.getParent();
         return (parent == null ? dataDir : parent).resolve("." + dataDir.getFileName() + ".regent");
@@ -29,8 +32,10 @@ public final class StateDirectory {
             return Optional.empty();
         }
         return Optional.of("The data directory " + dataDir + " is a mount point, and the state directory " + stateDir
-                + " is outside it. If the state is lost, as when a container is recreated, a partly cloned or rewound data directory"
-                + " is started as if it were complete. Mount the volume one level higher, or set regent.state_dir to a directory"
+                + " is outside it. If the state is lost, as when a container is recreated,"
+                + " a partly cloned or rewound data directory"
+                + " is started as if it were complete."
+                + " Mount the volume one level higher, or set regent.state_dir to a directory"
                 + " that is as persistent as the data");
     }
 

@@ -161,13 +161,12 @@ class ArchitectureTest {
     @Test
     void onlyDesignatedClassesAccessTheDcs() {
         check(noClasses()
-                .that(
-                        describe(
-                                "are none of ClusterReader, MemberWriter, LeaseKeeper, ActionExecutor, GenerationWriter",
-                                type -> !type.getName()
-                                        .matches(
-                                                "org\\.pgregent\\.core\\.(agent|cluster)\\."
-                                                        + "(ClusterReader|MemberWriter|LeaseKeeper|ActionExecutor|GenerationWriter)(\\$.*)?")))
+                .that(describe(
+                        "are none of ClusterReader, MemberWriter," + " LeaseKeeper, ActionExecutor, GenerationWriter",
+                        type -> !type.getName()
+                                .matches("org\\.pgregent\\.core\\.(agent|cluster)\\."
+                                        + "(ClusterReader|MemberWriter|LeaseKeeper"
+                                        + "|ActionExecutor|GenerationWriter)(\\$.*)?")))
                 .should(ArchConditions.accessTargetWhere(accessesTheDcs())));
     }
 

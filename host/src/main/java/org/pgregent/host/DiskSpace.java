@@ -8,8 +8,8 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * The space on a file system, in bytes. Use this instead of {@link Files#getFileStore}, which fails if /proc/mounts does
- * not list the file system, as in a chroot.
+ * The space on a file system, in bytes. Use this instead of {@link Files#getFileStore}, which fails if /proc/mounts
+ * does not list the file system, as in a chroot.
  *
  * @param device equal for directories on the same file system
  * @param usable the free space, without the blocks that are reserved for root

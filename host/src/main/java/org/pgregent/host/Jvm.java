@@ -54,8 +54,9 @@ public final class Jvm {
     }
 
     /**
-     * pgjdbc sends the ID of the default time zone with every login, and PostgreSQL rejects the login if it does not know
-     * that ID, such as US/Pacific without Debian's tzdata-legacy. java.time, and so the log, keeps the local time zone.
+     * pgjdbc sends the ID of the default time zone with every login, and PostgreSQL rejects the login if it does not
+     * know that ID, such as US/Pacific without Debian's tzdata-legacy. java.time, and so the log, keeps the local time
+     * zone.
      */
     private static final class UtcForPgjdbc extends SimpleTimeZone {
 

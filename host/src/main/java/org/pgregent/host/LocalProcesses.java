@@ -31,7 +31,10 @@ public final class LocalProcesses {
         });
     }
 
-    /** Kills the processes that use the directory. Postmasters get SIGQUIT first, because SIGKILL would leak their shared memory. */
+    /**
+     * Kills the processes that use the directory. Postmasters get SIGQUIT first, because SIGKILL would leak their
+     * shared memory.
+     */
     public static void killAll(Path directory, List<Path> dataDirectories) throws IOException {
         for (Path dataDir : dataDirectories) {
             postmaster(dataDir).ifPresent(postmaster -> {

@@ -65,7 +65,9 @@ public final class Ownership {
         return Optional.empty();
     }
 
-    /** Resolves the path as the kernel does, and returns each directory that it searches and each link that it follows. */
+    /**
+     * Resolves the path as the kernel does, and returns each directory that it searches and each link that it follows.
+     */
     private static Set<Path> steps(Path file) throws IOException {
         Set<Path> steps = new LinkedHashSet<>();
         Deque<Path> names = new ArrayDeque<>();
@@ -92,8 +94,8 @@ public final class Ownership {
     }
 
     /**
-     * A sticky directory may be world-writable, because only the owner can replace a file there. Some distributions make
-     * directories group-writable; root accepts that only for the groups that are as powerful as root anyway.
+     * A sticky directory may be world-writable, because only the owner can replace a file there. Some distributions
+     * make directories group-writable; root accepts that only for the groups that are as powerful as root anyway.
      */
     private int forbiddenOnTheWay(Path step) throws IOException {
         if (Files.isSymbolicLink(step) || isSticky(step)) {

@@ -138,8 +138,8 @@ public final class ProcFs {
     }
 
     /**
-     * Whether the process exists, but {@link #hasWorkingDirectory} cannot tell. Without CAP_SYS_PTRACE, Linux reveals the
-     * directory only to processes that have the same user and group, and all of its capabilities.
+     * Whether the process exists, but {@link #hasWorkingDirectory} cannot tell. Without CAP_SYS_PTRACE, Linux reveals
+     * the directory only to processes that have the same user and group, and all of its capabilities.
      */
     public static boolean hidesWorkingDirectory(long pid) {
         try {

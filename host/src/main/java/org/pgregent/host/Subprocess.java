@@ -25,8 +25,8 @@ import java.util.function.Consumer;
 import org.pgregent.host.net.OwnThreads;
 
 /**
- * Runs a program and waits for its exit. The program is killed at the deadline, or if the thread is interrupted. It does
- * not inherit the variables that may have the agent's passwords.
+ * Runs a program and waits for its exit. The program is killed at the deadline, or if the thread is interrupted. It
+ * does not inherit the variables that may have the agent's passwords.
  */
 public final class Subprocess {
     private static final int OUTPUT_STEPS = 10;

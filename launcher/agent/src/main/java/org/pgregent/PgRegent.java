@@ -39,8 +39,8 @@ import org.slf4j.LoggerFactory;
  * internal error: the agent terminates and calls the listener of {@link Builder#onFailure}, and the application should
  * start a new agent.
  *
- * <p>An embedded ZooKeeper server sets system properties whose names begin with {@code zookeeper.}, and adds two entries
- * to the JAAS configuration. A JVM can run only one such server at a time.
+ * <p>An embedded ZooKeeper server sets system properties whose names begin with {@code zookeeper.}, and adds two
+ * entries to the JAAS configuration. A JVM can run only one such server at a time.
  *
  * <p>Run the JVM with {@code -Djdk.lang.Process.launchMechanism=FORK}; otherwise it cannot start processes after its
  * JRE has been updated on disk. On Java 21 and later, {@code -Dsun.net.inetaddr.stale.ttl=604800} keeps the DCS
@@ -155,8 +155,9 @@ public final class PgRegent implements AutoCloseable {
         }
 
         /**
-         * Supplies a DCS provider, such as one that uses the application's own client. If this is called, no provider is loaded
-         * from the class path or the plug-in directory. The configuration must still have the provider's section.
+         * Supplies a DCS provider, such as one that uses the application's own client. If this is called, no provider
+         * is loaded from the class path or the plug-in directory. The configuration must still have the provider's
+         * section.
          */
         public Builder dcs(DcsProvider provider) {
             providers.add(provider);
@@ -181,7 +182,10 @@ public final class PgRegent implements AutoCloseable {
             return this;
         }
 
-        /** Sets the listener for role changes, replacing any earlier one. The initial role, {@link Role#NONE}, is not reported. */
+        /**
+         * Sets the listener for role changes, replacing any earlier one. The initial role, {@link Role#NONE}, is not
+         * reported.
+         */
         public Builder onRole(RoleListener listener) {
             roleListener = listener;
             return this;
@@ -331,7 +335,10 @@ public final class PgRegent implements AutoCloseable {
         }
     }
 
-    /** Returns this node's role as of the last HA cycle, or {@link Role#NONE} before the first cycle and after termination. */
+    /**
+     * Returns this node's role as of the last HA cycle, or {@link Role#NONE} before the first cycle and after
+     * termination.
+     */
     public Role role() {
         return role;
     }

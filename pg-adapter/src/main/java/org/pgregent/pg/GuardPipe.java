@@ -26,7 +26,9 @@ final class GuardPipe implements AutoCloseable {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(20);
     private static final String CLOSED = "closed";
 
-    /** A reply from the guard process. The meaning of {@code detail}, the optional fourth field, depends on the command. */
+    /**
+     * A reply from the guard process. The meaning of {@code detail}, the optional fourth field, depends on the command.
+     */
     record Answer(boolean accepted, Optional<Long> deadlineMillis, Optional<String> detail) {}
 
     private final RandomAccessFile commands;

@@ -256,9 +256,9 @@ final class PgServer {
     }
 
     /**
-     * Changes synchronous_standby_names with one login and without validating the configuration, because commits are waiting.
-     * Returns false if more must be done: other settings have changed too, clients must be held back, or the server has
-     * ignored the reload, for example because of an error in one of the user's files.
+     * Changes synchronous_standby_names with one login and without validating the configuration, because commits are
+     * waiting. Returns false if more must be done: other settings have changed too, clients must be held back, or the
+     * server has ignored the reload, for example because of an error in one of the user's files.
      */
     private boolean replaceOnlyStandbyNames(PostgresSettings settings, Deadline deadline)
             throws PostgresException, InterruptedException {
@@ -362,8 +362,8 @@ final class PgServer {
             while (changes.lastReloadTime(deadline).equals(before)) {
                 if (reloadDeadline.hasPassed()) {
                     files.markReloadIgnored();
-                    throw new PostgresException(
-                            "PostgreSQL did not reload its configuration: correct the errors shown in the pg_file_settings view");
+                    throw new PostgresException("PostgreSQL did not reload its configuration:"
+                            + " correct the errors shown in the pg_file_settings view");
                 }
                 reloadDeadline.pause(POLL);
             }

@@ -53,7 +53,8 @@ class GuardIT {
     private static final Duration RENEWAL = Duration.ofSeconds(10);
 
     /**
-     * A short replacement for {@link #MARGIN}, for tests that only need the deadline to pass and do not check the timing.
+     * A short replacement for {@link #MARGIN}, for tests that only need the deadline to pass and do not check the
+     * timing.
      */
     private static final Duration BRIEF = Duration.ofSeconds(1);
 
@@ -464,8 +465,9 @@ class GuardIT {
     }
 
     /**
-     * The guard spares a server that is writing its shutdown checkpoint. Such a server has few processes besides the postmaster and the checkpointer. A server that is restarting after a backend crash can have the same
-     * processes, but will accept writes again, so the guard must kill it.
+     * The guard spares a server that is writing its shutdown checkpoint. Such a server has few processes besides the
+     * postmaster and the checkpointer. A server that is restarting after a backend crash can have the same processes,
+     * but will accept writes again, so the guard must kill it.
      */
     @Test
     void killsAServerThatRestartsAfterACrash() throws Exception {

@@ -584,7 +584,9 @@ class PgPostgresIT {
         signal("CONT", a.postmasterPid());
     }
 
-    /** Counts the pg_basebackup processes that write to this directory; other tests may run pg_basebackup concurrently. */
+    /**
+     * Counts the pg_basebackup processes that write to this directory; other tests may run pg_basebackup concurrently.
+     */
     private static long baseBackupsInto(Path dataDir) {
         return ProcFs.all().stream()
                 .filter(stat -> stat.name().equals("pg_basebackup")

@@ -90,8 +90,8 @@ class ReplayIT {
                 Statement cursor = reader.createStatement()) {
             cursor.execute("BEGIN; DECLARE c CURSOR FOR TABLE t; FETCH c");
             a.sql("VACUUM t");
-            String waiting =
-                    "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'startup' AND wait_event LIKE 'Buffer%'";
+            String waiting = "SELECT count(*) FROM pg_stat_activity WHERE"
+                    + " backend_type = 'startup' AND wait_event LIKE 'Buffer%'";
             await("replay waits for the pin", () -> b.query(waiting).equals("1"));
             a.postgres.stop(StopMode.IMMEDIATE, LONG);
 

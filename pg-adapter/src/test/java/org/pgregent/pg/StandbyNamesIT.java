@@ -110,7 +110,9 @@ class StandbyNamesIT {
         }
     }
 
-    /** If the agent's reload activated the empty value even briefly, the commit would be acknowledged without a standby. */
+    /**
+     * If the agent's reload activated the empty value even briefly, the commit would be acknowledged without a standby.
+     */
     @Test
     void aPendingAlterSystemIsNotActivatedByAChangeOfTheSynchronousStandby() throws Exception {
         try (PgFixture a = new PgFixture(tempDir, "node-a").primary()) {

@@ -76,7 +76,8 @@ final class AccessControl {
             LOG.warn(
                     "restapi.authentication is not set: {}",
                     now.rules().allowUnauthenticated()
-                            ? "anyone who can reach the REST API may change this cluster, because restapi.allow_unauthenticated is on"
+                            ? "anyone who can reach the REST API may change this cluster,"
+                                    + " because restapi.allow_unauthenticated is on"
                             : "only this host and the cluster members may change this cluster through the REST API");
         }
     }

@@ -105,8 +105,10 @@ public final class ConfigApi {
                 .findFirst()
                 .map(path -> Reply.text(
                         403,
-                        ("%s is not known to be harmless, and might let a local user run programs as the PostgreSQL user, so changing it"
-                                        + " requires authentication: set restapi.authentication on this node first. Nothing was changed")
+                        ("%s is not known to be harmless, and might let a local"
+                                        + " user run programs as the PostgreSQL user, so changing it"
+                                        + " requires authentication: set restapi.authentication"
+                                        + " on this node first. Nothing was changed")
                                 .formatted(String.join(".", path))));
     }
 
@@ -131,7 +133,8 @@ public final class ConfigApi {
                 status,
                 what.equals("read")
                         ? "the DCS did not answer and nothing was changed; try again"
-                        : "the DCS did not confirm the change, but may have applied it; check the configuration before trying again");
+                        : "the DCS did not confirm the change, but may have applied it;"
+                                + " check the configuration before trying again");
     }
 
     private void logChange(DynamicConfig written) {

@@ -41,7 +41,9 @@ final class EventHub implements AutoCloseable {
     private volatile Supplier<Map<String, String>> current = Map::of;
     private Map<String, String> published = Map.of();
 
-    /** A new listener beyond the limit displaces one of a source that has many, so that no stranger takes all places. */
+    /**
+     * A new listener beyond the limit displaces one of a source that has many, so that no stranger takes all places.
+     */
     EventHub(int listenersMax, Supplier<Set<InetAddress>> members) {
         this.limit = new ConnectionLimit<>(
                 listenersMax, members, listener -> listener.disconnect(new IOException("too many listeners")));

@@ -276,7 +276,8 @@ public final class HandoverApi {
         }
         String candidate = request.candidate().orElseThrow();
         if (!winner.equals(candidate)) {
-            return ", which may have lacked acknowledged commits; 'regentctl failover --accept-data-loss' promotes it nevertheless";
+            return ", which may have lacked acknowledged commits;"
+                    + " 'regentctl failover --accept-data-loss' promotes it nevertheless";
         }
         // A leader that is running hands over all its WAL, unless the operator has accepted a loss.
         boolean complete = !request.acceptsLoss()

@@ -27,8 +27,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records why the leader key was released or lost on each timeline, as far as this agent saw it. The /history key cannot
- * hold the cause, because Patroni defines its format, so each agent keeps a file. Thread-safe.
+ * Records why the leader key was released or lost on each timeline, as far as this agent saw it. The /history key
+ * cannot hold the cause, because Patroni defines its format, so each agent keeps a file. Thread-safe.
  */
 public final class LeaderChangeCauses {
 
@@ -58,8 +58,8 @@ public final class LeaderChangeCauses {
     }
 
     /**
-     * Returns, for each timeline, the {@code cause} of its end, whether this node was the {@code leader}, and the seconds
-     * that the {@code phases} of the change took.
+     * Returns, for each timeline, the {@code cause} of its end, whether this node was the {@code leader}, and the
+     * seconds that the {@code phases} of the change took.
      */
     public Map<Long, Object> byTimeline() {
         return new TreeMap<>(byTimeline);
@@ -121,7 +121,8 @@ public final class LeaderChangeCauses {
                 .orElse(
                         former.isRunning() && former.reportsPrimary()
                                 ? former.name()
-                                        + " lost the leader key: its machine, its agent or its connection to the DCS failed"
+                                        + " lost the leader key: its machine,"
+                                        + " its agent or its connection to the DCS failed"
                                 : "%s gave up the leader key; its PostgreSQL was in the state '%s'"
                                         .formatted(former.name(), former.state()));
     }

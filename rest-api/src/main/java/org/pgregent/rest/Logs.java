@@ -15,7 +15,9 @@ import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.ServerLog;
 
-/** Builds the response to {@code GET /regent/logs}: the last lines of a log, or those that follow a cursor. Thread-safe. */
+/**
+ * Builds the response to {@code GET /regent/logs}: the last lines of a log, or those that follow a cursor. Thread-safe.
+ */
 public final class Logs {
 
     private static final int LINES_KEPT = 1000;
@@ -30,7 +32,10 @@ public final class Logs {
 
     private Logs() {}
 
-    /** Keeps a line of the agent's log. An application that embeds the agent has its own logging, and does not call this. */
+    /**
+     * Keeps a line of the agent's log. An application that embeds the agent has its own logging, and does not call
+     * this.
+     */
     public static synchronized void record(String line) {
         RECENT.add(line.substring(0, Math.min(line.length(), LINE_LENGTH_MAX)));
         count++;

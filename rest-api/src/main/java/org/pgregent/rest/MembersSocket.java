@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A Unix socket in the private state directory, which sends the members to each caller. For {@code regentctl list} on the
- * same machine, a TLS handshake would take as long as all the rest.
+ * A Unix socket in the private state directory, which sends the members to each caller. For {@code regentctl list} on
+ * the same machine, a TLS handshake would take as long as all the rest.
  */
 public final class MembersSocket implements AutoCloseable {
 

@@ -13,8 +13,8 @@ import org.pgregent.host.net.ConnectionLimit;
 
 /**
  * Keeps slow or numerous clients from locking out health checks. It closes a connection that does not deliver its
- * request or take its response in time; Jetty's idle timeout is not enough, because an occasional byte resets it. It also
- * limits the number of connections. Thread-safe.
+ * request or take its response in time; Jetty's idle timeout is not enough, because an occasional byte resets it. It
+ * also limits the number of connections. Thread-safe.
  */
 final class OpenConnections implements Connection.Listener {
 

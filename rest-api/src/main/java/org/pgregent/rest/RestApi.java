@@ -182,8 +182,10 @@ public final class RestApi {
                 .map(refusal -> route == Route.PAGE_DATA && refusal.status() == 403
                         ? Reply.text(
                                 403,
-                                "Access is denied. To open the status page from another host, set restapi.authentication or add that"
-                                        + " host to restapi.allowlist. With restapi.verify_client, it also needs a client certificate.")
+                                "Access is denied. To open the status page from another host,"
+                                        + " set restapi.authentication or add that"
+                                        + " host to restapi.allowlist."
+                                        + " With restapi.verify_client, it also needs a client certificate.")
                         : refusal);
     }
 

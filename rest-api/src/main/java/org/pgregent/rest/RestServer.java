@@ -44,7 +44,10 @@ public final class RestServer implements AutoCloseable {
         return start(config, new RestServer(config, api, readTimeout));
     }
 
-    /** Starts a server that answers only {@code POST /failsafe} and /regent/health until the DCS is reached ({@link #serveAll}). */
+    /**
+     * Starts a server that answers only {@code POST /failsafe} and /regent/health until the DCS is reached ({@link
+     * #serveAll}).
+     */
     public static RestServer startForFailsafe(RestConfig config, RestApi api) throws IOException {
         RestServer rest = new RestServer(config, api, READ_TIMEOUT);
         rest.handler.answerOnlyFailsafe(true);

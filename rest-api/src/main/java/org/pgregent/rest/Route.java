@@ -105,7 +105,9 @@ public enum Route {
         this.lane = lane;
     }
 
-    /** As in Patroni, only the first segment counts outside /regent, and HEAD and OPTIONS are health checks on any path. */
+    /**
+     * As in Patroni, only the first segment counts outside /regent, and HEAD and OPTIONS are health checks on any path.
+     */
     static Optional<Route> of(String method, String path) {
         String first = path.replaceFirst("(?s)(/[^/]*).*", "$1");
         boolean own = first.equals("/regent");

@@ -72,7 +72,9 @@ public final class StatusPage {
         });
     }
 
-    /** Returns the response to {@link Route#PAGE_DATA}. It uses the last HA cycle, so open pages put no load on the DCS. */
+    /**
+     * Returns the response to {@link Route#PAGE_DATA}. It uses the last HA cycle, so open pages put no load on the DCS.
+     */
     public static Map<String, Object> cluster(LocalNode local, StatusBoard board, LeaderChangeCauses causes) {
         Optional<Cycle> cycle = board.last();
         ClusterView cluster = cycle.map(Cycle::cluster).or(board::cluster).orElse(ClusterView.UNKNOWN);

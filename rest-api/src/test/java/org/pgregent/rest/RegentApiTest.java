@@ -258,7 +258,9 @@ class RegentApiTest {
         }
     }
 
-    /** A query for a metric or a health check that does not exist returns nothing, so an alert on it would never fire. */
+    /**
+     * A query for a metric or a health check that does not exist returns nothing, so an alert on it would never fire.
+     */
     @ParameterizedTest
     @ValueSource(
             strings = {

@@ -56,9 +56,12 @@ class RestReferenceTest {
     private static String meaning(Route route) {
         return switch (route) {
             case LIVENESS ->
-                "200 while the HA loop runs, and 503 if it has stalled. It does not query PostgreSQL. Use it as a liveness probe.";
+                "200 while the HA loop runs, and 503 if it has stalled."
+                        + " It does not query PostgreSQL. Use it as a liveness probe.";
             case READINESS ->
-                "200 on the leader, and on a standby that streams and is within `?lag=` (default: `maximum_lag_on_failover`). With `mode=write`, received WAL counts instead of replayed WAL.";
+                "200 on the leader, and on a standby that streams and is within `?lag=` (default:"
+                        + " `maximum_lag_on_failover`). With `mode=write`,"
+                        + " received WAL counts instead of replayed WAL.";
             case STATUS -> "This node's state, role, timeline and WAL positions.";
             case CLUSTER -> "The members with their roles and lag, and any scheduled switchover.";
             case HISTORY -> "The timeline switches.";
@@ -66,36 +69,45 @@ class RestReferenceTest {
             case FAILSAFE_MEMBERS -> "The members in the `/failsafe` key, or 502 if there is none.";
             case METRICS -> "The [metrics](rest.md#metrics) for Prometheus.";
             case PAGE ->
-                "The [status page](health.md#the-status-page). A browser that opens `/` or `/regent` is redirected to it.";
+                "The [status page](health.md#the-status-page)."
+                        + " A browser that opens `/` or `/regent` is redirected to it.";
             case PAGE_DATA -> "What the status page shows. It is taken from the last HA cycle.";
             case HEALTH -> "The [problems of the cluster](health.md), with their remedies.";
             case NODE_HEALTH -> "The problems of this node only.";
             case RECOVERY ->
                 "The signed notices of `regent recover`, from which a lost machine learns that it must stop.";
             case EXPLAIN ->
-                "The last HA decision with its rule and inputs, why each member can or cannot become leader, the remaining lease time, and the phases of the last failover and switchover.";
+                "The last HA decision with its rule and inputs, why each member can or cannot become"
+                        + " leader, the remaining lease time, and the phases of the last failover and switchover.";
             case DECISIONS -> "The last 100 distinct HA decisions, oldest first.";
             case CAUSES -> "For each timeline whose end this agent saw, the cause and the phases of the leader change.";
 
             case LOGS ->
-                "The last `lines` of the agent's log, or of `?of=postgres` or `?of=pooler`. `?after=` takes the `cursor` of the previous response.";
+                "The last `lines` of the agent's log, or of `?of=postgres` or `?of=pooler`."
+                        + " `?after=` takes the `cursor` of the previous response.";
             case ADMIN_READ -> "The queries of the [administration API](api-reference.md).";
             case ADMIN_CHANGE -> "Its actions. Those for backups, restores and upgrades also need a password.";
             case CHECK_CONFIG ->
-                "Returns the `errors` that this node finds in the proposed `parameters` and `pooler`. It changes nothing.";
+                "Returns the `errors` that this node finds in the"
+                        + " proposed `parameters` and `pooler`. It changes nothing.";
             case DRAIN ->
-                "What would be in the way of a [drain](pgbouncer.md) now: poolers and, on the primary, long transactions.";
+                "What would be in the way of a [drain](pgbouncer.md) now:"
+                        + " poolers and, on the primary, long transactions.";
             case SOURCE ->
-                "In a standby cluster, for each server of the source: whether it accepts writes, and how much of its WAL this node lacks.";
+                "In a standby cluster, for each server of the source:"
+                        + " whether it accepts writes, and how much of its WAL this node lacks.";
             case EVENTS -> "The server-sent events `node` and `cluster`: first the current state, then each change.";
             case TOPOLOGY -> "The [topology stream](rest.md#the-topology-stream) for applications.";
             case SWITCHOVER ->
-                "Hands over from `leader` to `candidate`, or to any eligible member. Optional: `scheduled_at`, and `drain: false`.";
+                "Hands over from `leader` to `candidate`, or to any eligible member."
+                        + " Optional: `scheduled_at`, and `drain: false`.";
             case CANCEL_SWITCHOVER -> "Cancels the scheduled switchover.";
             case FAILOVER ->
-                "Promotes `candidate`, also without a leader. For `accept_data_loss`, see [what a failover waives](safety.md#what-a-failover-request-waives).";
+                "Promotes `candidate`, also without a leader. For `accept_data_loss`,"
+                        + " see [what a failover waives](safety.md#what-a-failover-request-waives).";
             case RESTART ->
-                "Restarts PostgreSQL. Optional: `schedule`, `timeout`, `drain`, and the conditions `role`, `postgres_version` and `restart_pending`.";
+                "Restarts PostgreSQL. Optional: `schedule`, `timeout`, `drain`,"
+                        + " and the conditions `role`, `postgres_version` and `restart_pending`.";
             case CANCEL_RESTART -> "Cancels the scheduled restart.";
             case REINITIALIZE -> "Replaces this standby's data with a new clone. Optional: `force` and `from_leader`.";
             case RELOAD -> "Reloads the agent's configuration files.";

@@ -43,9 +43,9 @@ import org.pgregent.dcs.testkit.MemoryDcs;
 class RestServerTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(1);
-    private static final String START =
-            "{\"loop_wait\": 1, \"maximum_lag_on_failover\": 1048576, \"postgresql\": {\"parameters\": {\"max_connections\": 50,"
-                    + " \"wal_keep_size\": \"64MB\"}, \"use_pg_rewind\": true}, \"retry_timeout\": 3, \"ttl\": 20}";
+    private static final String START = "{\"loop_wait\": 1, \"maximum_lag_on_failover\":"
+            + " 1048576, \"postgresql\": {\"parameters\": {\"max_connections\": 50,"
+            + " \"wal_keep_size\": \"64MB\"}, \"use_pg_rewind\": true}, \"retry_timeout\": 3, \"ttl\": 20}";
 
     private RestFixture fixture;
     private ClusterLayout layout;

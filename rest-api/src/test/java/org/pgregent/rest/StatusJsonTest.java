@@ -97,9 +97,10 @@ class StatusJsonTest {
 
         assertThat(StatusJson.of(stopped)).doesNotContainKey("watchdog_failed");
         assertThat(Json.spaced(StatusJson.of(stopped)))
-                .isEqualTo(
-                        "{\"state\": \"stopped\", \"role\": \"uninitialized\", \"pause\": true, \"cluster_unlocked\": true,"
-                                + " \"dcs_last_seen\": 0, \"patroni\": {\"version\": \"4.1.5\", \"scope\": \"bench\", \"name\": \"n0\"}}");
+                .isEqualTo("{\"state\": \"stopped\", \"role\":"
+                        + " \"uninitialized\", \"pause\": true, \"cluster_unlocked\": true,"
+                        + " \"dcs_last_seen\": 0, \"patroni\": {\"version\":"
+                        + " \"4.1.5\", \"scope\": \"bench\", \"name\": \"n0\"}}");
     }
 
     @Test

@@ -21,9 +21,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "backup",
         description = {
-            "Set up daily backups and WAL archiving with pgBackRest, take or list backups, or prove that they can be restored.",
+            "Set up daily backups and WAL archiving with pgBackRest,"
+                    + " take or list backups, or prove that they can be restored.",
             "",
-            "Install pgBackRest on every node first. 'verify' restores a copy on a standby, recovers it up to the present, checks it with pg_amcheck, and removes it;"
+            "Install pgBackRest on every node first. 'verify' restores a copy on a standby,"
+                    + " recovers it up to the present, checks it with pg_amcheck, and removes it;"
                     + " the agents also do that weekly. 'disable' leaves the repository as it is."
                     + " After 'regent rotate', 'trust' declares that nobody else has had the repository's keys."
         },

@@ -12,7 +12,8 @@ import picocli.CommandLine.Command;
         name = "check",
         description = {
             "Check whether a cluster can be migrated from Patroni to pgregent. Nothing is changed.",
-            "Reads a node's configuration file and the DCS. If settings prevent the migration, lists them with their remedies and exits with 1."
+            "Reads a node's configuration file and the DCS."
+                    + " If settings prevent the migration, lists them with their remedies and exits with 1."
         },
         footer = {"", "  regentctl -c /etc/patroni/config.yml check      run on each node, as the agent's user"})
 final class CheckCommand extends CtlCommand {

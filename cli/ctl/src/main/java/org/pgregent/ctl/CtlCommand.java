@@ -43,8 +43,8 @@ import picocli.CommandLine.ParentCommand;
 @Command(sortOptions = false, usageHelpWidth = 120)
 abstract class CtlCommand implements Callable<Integer> {
 
-    static final String CLUSTER =
-            "The cluster's name. Defaults to the scope in the configuration file, or to the cluster of the member at --api-url.";
+    static final String CLUSTER = "The cluster's name. Defaults to the scope in the configuration file,"
+            + " or to the cluster of the member at --api-url.";
 
     /** For requests to several members at once. The command does not wait for these threads when it exits. */
     static final Executor THREADS = work -> {
@@ -97,7 +97,9 @@ abstract class CtlCommand implements Callable<Integer> {
         return ctl.connector();
     }
 
-    /** Returns the agent that can be found without the DCS: the one at --api-url, or the one that the file configures. */
+    /**
+     * Returns the agent that can be found without the DCS: the one at --api-url, or the one that the file configures.
+     */
     Optional<String> nearestAgent(Optional<String> cluster) throws CtlException {
         ClientConfig config = connector().config();
         boolean configured =
@@ -108,7 +110,10 @@ abstract class CtlCommand implements Callable<Integer> {
                 .map(address -> (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
     }
 
-    /** Returns a client that asks this node's agent first, and the leader last, which is the most likely to be busy or lost. */
+    /**
+     * Returns a client that asks this node's agent first, and the leader last, which is the most likely to be busy or
+     * lost.
+     */
     Admin admin(ClusterState state) throws CtlException {
         Optional<String> own = connector().config().text("name");
         Comparator<Member> order = Comparator.comparing((Member member) -> !own.equals(Optional.of(member.name())))
@@ -152,8 +157,8 @@ abstract class CtlCommand implements Callable<Integer> {
     }
 
     /**
-     * Returns the members for display. An agent with an embedded DCS server is asked first, because that is faster than a
-     * session with the DCS, and works without a quorum.
+     * Returns the members for display. An agent with an embedded DCS server is asked first, because that is faster than
+     * a session with the DCS, and works without a quorum.
      */
     ClusterState lastKnownState(Optional<String> name) throws CtlException {
         ClientConfig config = connector().config();
@@ -193,7 +198,10 @@ abstract class CtlCommand implements Callable<Integer> {
         }
     }
 
-    /** Interprets the arguments [CLUSTER] [MEMBER...]. A first one that names a member, and no cluster, is added to the members. */
+    /**
+     * Interprets the arguments [CLUSTER] [MEMBER...]. A first one that names a member, and no cluster, is added to the
+     * members.
+     */
     Optional<String> clusterName(Optional<String> first, List<String> members) throws CtlException {
         if (first.isEmpty()
                 || !connector().hasDefaultCluster()

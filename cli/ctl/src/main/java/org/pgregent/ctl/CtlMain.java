@@ -38,11 +38,13 @@ import picocli.CommandLine.ScopeType;
         footer = {
             "",
             "Connecting to a cluster:",
-            "  regentctl -c node1.yml list             use an agent's configuration file, or a file with only a DCS section",
+            "  regentctl -c node1.yml list             use an agent's"
+                    + " configuration file, or a file with only a DCS section",
             "  regentctl -d etcd3://10.0.0.7 list main use the URL of the DCS (distributed configuration store)",
             "  regentctl --api-url http://10.0.0.1:8008 list",
             "                                          use any member's REST API; needs no access to the DCS",
-            "By default, regentctl reads $PATRONICTL_CONFIG_FILE or ~/.config/patroni/patronictl.yaml, and PATRONI_* variables.",
+            "By default, regentctl reads $PATRONICTL_CONFIG_FILE or"
+                    + " ~/.config/patroni/patronictl.yaml, and PATRONI_* variables.",
             "Without any of them, it reads the local agent's configuration in /etc/pgregent.",
             "",
             "Most commands that change the cluster ask for confirmation. In scripts, use --force to skip it.",
@@ -50,7 +52,8 @@ import picocli.CommandLine.ScopeType;
             "To enable shell completion:               source <(regentctl completion bash)",
             "",
             "Exit codes: 0 success, 1 error or not confirmed, 2 invalid command line. If a member refuses one of",
-            "patronictl's commands, regentctl also prints 'Failed: ...' and exits with 0, so scripts must check the output."
+            "patronictl's commands, regentctl also prints 'Failed:"
+                    + " ...' and exits with 0, so scripts must check the output."
         })
 public final class CtlMain {
 

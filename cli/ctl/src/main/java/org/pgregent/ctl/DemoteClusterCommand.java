@@ -18,7 +18,8 @@ import picocli.CommandLine.Option;
         description = {
             "Turn the cluster into a standby cluster of a remote server. It is read-only until promote-cluster.",
             "",
-            "The primary shuts down cleanly and starts again as the standby leader. To move the primary to another site, demote this site first, then promote the other."
+            "The primary shuts down cleanly and starts again as the standby leader."
+                    + " To move the primary to another site, demote this site first, then promote the other."
         },
         footer = {"", "  regentctl demote-cluster --host 10.1.0.1 --port 5432"})
 final class DemoteClusterCommand extends StandbyClusterCommand {

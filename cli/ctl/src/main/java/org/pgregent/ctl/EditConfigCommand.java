@@ -28,9 +28,12 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "edit-config",
         description = {
-            "Change the cluster's dynamic configuration, in an editor or with options. Shows a diff before applying it.",
+            "Change the cluster's dynamic configuration, in an editor or with options."
+                    + " Shows a diff before applying it.",
             "",
-            "Values are YAML; null removes a key. Nothing is written if a member finds a parameter invalid or lacks a library. Some PostgreSQL parameters need a restart; 'regentctl list' shows the members with a pending restart."
+            "Values are YAML; null removes a key. Nothing is written if a member finds"
+                    + " a parameter invalid or lacks a library. Some PostgreSQL parameters need a restart;"
+                    + " 'regentctl list' shows the members with a pending restart."
         },
         footer = {
             "",

@@ -18,7 +18,8 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "explain",
         description = {
-            "Show the latest decision of a member's agent and the reason for it. Queries the leader by default, or another member if the leader does not answer.",
+            "Show the latest decision of a member's agent and the reason for it."
+                    + " Queries the leader by default, or another member if the leader does not answer.",
             "",
             "Patroni does not support this command; read its log instead."
         },

@@ -11,7 +11,9 @@ import picocli.CommandLine.Parameters;
         description = {
             "Promote the specified member, even if the cluster has no leader and does not elect one automatically.",
             "",
-            "In synchronous mode, a standby that has more of the acknowledged commits is promoted instead. Otherwise, transactions that the candidate has not received are lost, so check its lag first. If the leader is healthy, use switchover."
+            "In synchronous mode, a standby that has more of the acknowledged commits is promoted instead."
+                    + " Otherwise, transactions that the candidate has not received are lost,"
+                    + " so check its lag first. If the leader is healthy, use switchover."
         },
         footer = {"", "  regentctl failover --candidate node2"})
 final class FailoverCommand extends CtlCommand {

@@ -136,8 +136,8 @@ final class HandoverDialog {
             throw new CtlException("Aborting failover");
         }
         if (leader.isEmpty()) {
-            terminal.printError(
-                    "Warning: make sure that the former primary is down. If it runs and no member can reach its agent, there will be two primaries.");
+            terminal.printError("Warning: make sure that the former primary is down."
+                    + " If it runs and no member can reach its agent, there will be two primaries.");
         }
         String what = at.isPresent()
                 ? "schedule switchover of cluster " + state.scope() + " at "

@@ -30,9 +30,12 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "health",
         description = {
-            "Say whether the cluster is OK, DEGRADED or DOWN, why, and what helps. The second line says what happens next, and further problems follow.",
+            "Say whether the cluster is OK, DEGRADED or DOWN, why, and what helps."
+                    + " The second line says what happens next, and further problems follow.",
             "",
-            "DOWN means that no node commits. The check writes nothing to the database. With an agent's configuration file or --api-url, it also works while the DCS is down. The exit code is 0 for OK, 1 for DEGRADED, and 2 for DOWN or if no agent answers."
+            "DOWN means that no node commits. The check writes nothing to the database."
+                    + " With an agent's configuration file or --api-url, it also works while the DCS is down."
+                    + " The exit code is 0 for OK, 1 for DEGRADED, and 2 for DOWN or if no agent answers."
         },
         footer = {
             "",

@@ -18,8 +18,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "history",
-        description =
-                "Show the history of failovers and switchovers: the LSN at which each timeline ended, the reason, and the new leader.")
+        description = "Show the history of failovers and switchovers:"
+                + " the LSN at which each timeline ended, the reason, and the new leader.")
 final class HistoryCommand extends CtlCommand {
 
     private static final List<Column> COLUMNS = List.of(

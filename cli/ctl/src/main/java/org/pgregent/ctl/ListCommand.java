@@ -20,7 +20,8 @@ import picocli.CommandLine.Parameters;
             "List the members of a cluster with their role, state and replication lag.",
             "",
             "Lag is the amount of WAL, in megabytes, that a standby has not yet received or replayed. TL is"
-                    + " the timeline: it increases with each promotion. Investigate a member that stays on an older timeline."
+                    + " the timeline: it increases with each promotion."
+                    + " Investigate a member that stays on an older timeline."
         },
         footer = {
             "",

@@ -20,7 +20,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Show the end of a member's log: that of its agent, its PostgreSQL or its pooler.",
             "",
-            "This needs the REST API's password, because logs can contain data. An agent keeps its last 1000 lines since its start; 'journalctl -u pgregent' on its machine has the earlier ones."
+            "This needs the REST API's password, because logs can contain data. An agent keeps its last"
+                    + " 1000 lines since its start; 'journalctl -u pgregent' on its machine has the earlier ones."
         },
         footer = {"", "  regentctl logs n2", "  regentctl logs n2 --postgres -f"})
 final class LogsCommand extends CtlCommand {

@@ -23,7 +23,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "List, follow or cancel the long work of the agents, such as backups, restores and upgrades.",
             "",
-            "Such work goes on when the command that has started it exits. Each member remembers the last ten of a kind."
+            "Such work goes on when the command that has started it exits."
+                    + " Each member remembers the last ten of a kind."
         },
         footer = {
             "",

@@ -19,7 +19,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Run PgBouncer on every database node, show its URL, or stop it.",
             "",
-            "Each pooler leads to the primary, and holds its clients during a switchover, so that they get no error. Users, TLS and pg_hba.conf are those of PostgreSQL."
+            "Each pooler leads to the primary, and holds its clients during a switchover,"
+                    + " so that they get no error. Users, TLS and pg_hba.conf are those of PostgreSQL."
                     + " Transaction pooling breaks some applications, so read pgbouncer.md."
                     + " Install PgBouncer 1.26.2 or later on every node first. Nothing is restarted."
         },

@@ -19,7 +19,8 @@ import picocli.CommandLine.Command;
         description = {
             "Promote a standby cluster: its standby leader becomes a primary and accepts writes.",
             "",
-            "Nothing stops the other site from accepting writes too, so demote it or shut it down first. Unless --force is given, the command checks the source and warns before it asks."
+            "Nothing stops the other site from accepting writes too, so demote it or shut it down first."
+                    + " Unless --force is given, the command checks the source and warns before it asks."
         },
         footer = {"", "  regentctl promote-cluster"})
 final class PromoteClusterCommand extends StandbyClusterCommand {
@@ -54,8 +55,8 @@ final class PromoteClusterCommand extends StandbyClusterCommand {
                 return List.of();
             }
             return servers.isEmpty()
-                    ? List.of(
-                            "this cluster restores WAL from an archive, so the source cannot be checked. Make sure that it accepts no writes.")
+                    ? List.of("this cluster restores WAL from an archive, so the source cannot be checked."
+                            + " Make sure that it accepts no writes.")
                     : servers.stream()
                             .flatMap(server ->
                                     server instanceof Map<?, ?> status ? warning(status).stream() : Stream.empty())

@@ -24,7 +24,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Run SQL on a member, by default the leader.",
             "",
-            "Without --username, connects as the superuser in the configuration file, or else as the operating system user."
+            "Without --username, connects as the superuser in the configuration file,"
+                    + " or else as the operating system user."
         },
         footer = {
             "",

@@ -23,9 +23,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "reinit",
         description = {
-            "Discard a standby's data directory and clone it again from another member. The leader is never reinitialized.",
+            "Discard a standby's data directory and clone it again from another member."
+                    + " The leader is never reinitialized.",
             "",
-            "Use this if a standby can no longer replicate: it stays on an older timeline, or its state is 'start failed'."
+            "Use this if a standby can no longer replicate:"
+                    + " it stays on an older timeline, or its state is 'start failed'."
         },
         footer = {"", "  regentctl reinit main node3 --wait"})
 final class ReinitCommand extends CtlCommand {

@@ -15,8 +15,8 @@ import picocli.CommandLine.Mixin;
 
 @Command(
         name = "reload",
-        description =
-                "Make members reload their local configuration files. Changes to the dynamic configuration need no reload.",
+        description = "Make members reload their local configuration files."
+                + " Changes to the dynamic configuration need no reload.",
         footer = {"", "  regentctl reload main node1"})
 final class ReloadCommand extends CtlCommand {
 

@@ -16,10 +16,12 @@ import picocli.CommandLine.Parameters;
         description = {
             "Delete all of a cluster's keys from the DCS. The data directories are not changed.",
             "",
-            "Stop the agents first. Otherwise the cluster loses its leader immediately, and the next agent to start may bootstrap a new"
+            "Stop the agents first. Otherwise the cluster loses its leader immediately,"
+                    + " and the next agent to start may bootstrap a new"
                     + " cluster under this name.",
             "",
-            "One key remains, regent_removed. It tells the agents to forget the commits that they have seen, so that you can start the cluster again from an earlier state."
+            "One key remains, regent_removed. It tells the agents to forget the commits that"
+                    + " they have seen, so that you can start the cluster again from an earlier state."
         })
 final class RemoveCommand extends CtlCommand {
 

@@ -22,7 +22,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Remove a stopped or lost node from a cluster that 'regent init' created.",
             "",
-            "Run this command as root on a node that remains. It removes the node's embedded ZooKeeper server from the quorum. No"
+            "Run this command as root on a node that remains."
+                    + " It removes the node's embedded ZooKeeper server from the quorum. No"
                     + " agent is restarted, the primary does not change, and no data is deleted."
         },
         footer = {"", "  n3$ sudo systemctl disable --now pgregent", "  n1$ sudo regentctl remove-node n3"})
@@ -74,9 +75,9 @@ final class RemoveNodeCommand extends CtlCommand {
                             "Warning: its replication slot stays until member_slots_ttl has passed: " + e.getMessage());
         }
         terminal()
-                .println(
-                        name
-                                + " is removed. Its machine still has its data and the cluster's secrets: erase it, or run 'sudo regent rotate'.");
+                .println(name
+                        + " is removed. Its machine still has its data and the cluster's secrets:"
+                        + " erase it, or run 'sudo regent rotate'.");
         terminal().println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
         return 0;
     }

@@ -37,7 +37,8 @@ import picocli.CommandLine.Option;
 @Command(
         name = "restart",
         description = {
-            "Restart PostgreSQL on one member after another, now or at a scheduled time. The agents keep running, and no failover occurs.",
+            "Restart PostgreSQL on one member after another, now or at a scheduled time."
+                    + " The agents keep running, and no failover occurs.",
             "",
             "Restarting the primary interrupts writes. With --rolling, a switchover takes its place."
         },
@@ -86,14 +87,14 @@ final class RestartCommand extends CtlCommand {
 
     @Option(
             names = "--no-drain",
-            description =
-                    "Do not wait for the running transactions of poolers and cooperating clients on the primary; they fail. Members that run Patroni reject this option.")
+            description = "Do not wait for the running transactions of poolers and cooperating clients"
+                    + " on the primary; they fail. Members that run Patroni reject this option.")
     private boolean noDrain;
 
     @Option(
             names = ROLLING,
-            description =
-                    "Restart the standbys one at a time, then switch over, which restarts the former primary. Stop at the first problem. CLUSTER may be omitted.")
+            description = "Restart the standbys one at a time, then switch over,"
+                    + " which restarts the former primary. Stop at the first problem. CLUSTER may be omitted.")
     private boolean rolling;
 
     @Override
@@ -120,8 +121,9 @@ final class RestartCommand extends CtlCommand {
         }
         if (terminal().isInteractive() && chosen.size() > 1 && chosen.stream().anyMatch(Member::leads)) {
             terminal()
-                    .printError(
-                            "Note: the members are restarted in the order of the table, including the primary. With --rolling, the standbys are restarted first, and a switchover follows.");
+                    .printError("Note: the members are restarted in the order of the table,"
+                            + " including the primary. With --rolling,"
+                            + " the standbys are restarted first, and a switchover follows.");
         }
         confirm(chosen, at);
         Map<String, Object> body = body(at);
@@ -152,8 +154,9 @@ final class RestartCommand extends CtlCommand {
                 .count();
         if (sync.isOn() && sync.strict() && synchronous < 2) {
             terminal()
-                    .printError(
-                            "Warning: synchronous_mode_strict is on and there is no second synchronous standby, so commits wait whenever the standby is down. If it does not start again, they wait until you repair it or turn that mode off.");
+                    .printError("Warning: synchronous_mode_strict is on and there is no second synchronous"
+                            + " standby, so commits wait whenever the standby is down. If it does"
+                            + " not start again, they wait until you repair it or turn that mode off.");
         }
         confirm(chosen, Optional.empty());
         Operation<Completed> restart;

@@ -27,9 +27,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "restore",
         description = {
-            "Run a copy of the database as it was at some time, beside the cluster, or put the whole cluster back to that time.",
+            "Run a copy of the database as it was at some time,"
+                    + " beside the cluster, or put the whole cluster back to that time.",
             "",
-            "Only the user postgres on that node can connect to the copy. It archives nothing, and runs no subscriptions or job schedulers. 'regentctl backup list' shows the possible times."
+            "Only the user postgres on that node can connect to the copy. It archives nothing, and runs"
+                    + " no subscriptions or job schedulers. 'regentctl backup list' shows the possible times."
         },
         footer = {
             "",

@@ -34,8 +34,9 @@ final class ResumeCommand extends MaintenanceCommand {
                         .anyMatch(member -> member.text("state").equals(Optional.of("streaming")));
         if (unattended && !force) {
             terminal()
-                    .printError(
-                            "Warning: the primary may be running without an agent. After the resume, a standby is promoted, and there would be two primaries. Start that agent, or stop that PostgreSQL.");
+                    .printError("Warning: the primary may be running without an agent."
+                            + " After the resume, a standby is promoted, and there would be two primaries."
+                            + " Start that agent, or stop that PostgreSQL.");
             if (!terminal().confirm("Resume nevertheless?")) {
                 throw new CtlException("Aborting resume");
             }

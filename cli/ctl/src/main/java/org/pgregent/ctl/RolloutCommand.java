@@ -20,7 +20,8 @@ import picocli.CommandLine.Parameters;
             "Replace the outdated pods of a Kubernetes StatefulSet: first the standbys, one at a time,"
                     + " and then, after a switchover, the former primary.",
             "",
-            "The command runs kubectl with your credentials and needs no network route to the pods. The StatefulSet must have the updateStrategy"
+            "The command runs kubectl with your credentials and needs no network route to the pods."
+                    + " The StatefulSet must have the updateStrategy"
                     + " OnDelete. If the command is interrupted, run it again."
         },
         footer = {"", "  kubectl apply -f examples/kubernetes/ && regentctl rollout pg"})

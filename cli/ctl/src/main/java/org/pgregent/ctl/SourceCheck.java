@@ -55,10 +55,11 @@ final class SourceCheck {
                             .map(fields -> " since " + fields[1])
                             .findFirst()
                             .orElse("");
-            return Optional.of(
-                    ("the source %s already accepts writes, so it has diverged from this cluster%s. This cluster's later commits are lost"
-                                    + " when its nodes are rewound. If the source was promoted in a drill, make it a standby of this cluster first.")
-                            .formatted(source, fork));
+            return Optional.of(("the source %s already accepts writes, so it has diverged from this cluster%s."
+                            + " This cluster's later commits are lost"
+                            + " when its nodes are rewound. If the source was promoted in a drill,"
+                            + " make it a standby of this cluster first.")
+                    .formatted(source, fork));
         } catch (SQLException e) {
             return Optional.of("the source " + source + " was not checked: " + e.getMessage());
         }

@@ -9,10 +9,13 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "switchover",
         description = {
-            "Move the leader role from a healthy primary to a standby. The primary stops accepting writes, waits until the candidate has"
+            "Move the leader role from a healthy primary to a standby."
+                    + " The primary stops accepting writes, waits until the candidate has"
                     + " all WAL, and becomes its standby. No data is lost, and writes are interrupted briefly.",
             "",
-            "Clients of a pooler in regent.poolers, and of pgregent's JDBC driver, are drained first: their running transactions finish, and new ones wait for the next primary. If they do not finish within regent.drain_timeout, nothing is switched.",
+            "Clients of a pooler in regent.poolers, and of pgregent's JDBC driver, are drained first:"
+                    + " their running transactions finish, and new ones wait for the next primary."
+                    + " If they do not finish within regent.drain_timeout, nothing is switched.",
             "",
             "If the cluster has no leader, use failover."
         },
@@ -57,8 +60,8 @@ final class SwitchoverCommand extends CtlCommand {
 
     @Option(
             names = "--check",
-            description =
-                    "Change nothing; report what would be in the way of a switchover now, and exit with 1 if anything is.")
+            description = "Change nothing; report what would be in the way of"
+                    + " a switchover now, and exit with 1 if anything is.")
     private boolean check;
 
     @Override

@@ -21,9 +21,11 @@ import picocli.CommandLine.Parameters;
 @Command(
         name = "upgrade",
         description = {
-            "Upgrade all nodes to another major version of PostgreSQL. Clients behind the pooler wait some seconds, and no standby is copied.",
+            "Upgrade all nodes to another major version of PostgreSQL."
+                    + " Clients behind the pooler wait some seconds, and no standby is copied.",
             "",
-            "Install the new version and your extensions on every node first. Any failure before the point of no return returns to the old version. Of three or more nodes, one standby"
+            "Install the new version and your extensions on every node first. Any failure before"
+                    + " the point of no return returns to the old version. Of three or more nodes, one standby"
                     + " keeps the old version, as a way back, until --finish."
         },
         footer = {

@@ -16,8 +16,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(
         name = "version",
-        description =
-                "Print the version of regentctl. Given a cluster name, also print each member's agent and PostgreSQL versions.")
+        description = "Print the version of regentctl. Given a cluster name,"
+                + " also print each member's agent and PostgreSQL versions.")
 final class VersionCommand extends CtlCommand {
 
     @Parameters(index = "0", paramLabel = "CLUSTER", arity = "0..1", description = "The cluster's name.")
@@ -28,8 +28,8 @@ final class VersionCommand extends CtlCommand {
 
     @Option(
             names = {"-e", "--extended"},
-            description =
-                    "Also print each member's pgregent version. This is the default on a terminal; scripts get patronictl's lines.")
+            description = "Also print each member's pgregent version."
+                    + " This is the default on a terminal; scripts get patronictl's lines.")
     private boolean extended;
 
     @Override

@@ -20,7 +20,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Show the member table continuously, followed by recent changes of role, state and membership.",
             "",
-            "On a terminal, the table is redrawn in color: green for the leader, red for an unhealthy member, yellow for a pending"
+            "On a terminal, the table is redrawn in color:"
+                    + " green for the leader, red for an unhealthy member, yellow for a pending"
                     + " restart. Otherwise the table is printed once, followed by one line per change."
         },
         footer = {

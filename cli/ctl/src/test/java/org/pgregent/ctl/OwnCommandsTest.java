@@ -77,8 +77,8 @@ class OwnCommandsTest {
 
     @Test
     void restartWithAnyAndPendingChoosesAMemberThatNeedsARestart() throws Exception {
-        String pending =
-                "{\"api_url\":\"http://127.0.0.1:15502/patroni\",\"state\":\"running\",\"role\":\"replica\",\"pending_restart\":true}";
+        String pending = "{\"api_url\":\"http://127.0.0.1:15502/patroni\""
+                + ",\"state\":\"running\",\"role\":\"replica\",\"pending_restart\":true}";
         CtlFixture fixture = new CtlFixture("01-three-nodes", Map.of("members/n2", pending));
         fixture.answers(Map.of("POST /restart", List.of(200, "restarted successfully")));
         assertThat(fixture.run("", "restart", "bench", "--any", "--pending", "--force")
@@ -137,8 +137,8 @@ class OwnCommandsTest {
         CtlFixture fixture = newFixture();
         assertThat(fixture.run(MEMBER, "bench\nYes I am aware\nn0\n", "remove", "bench")
                         .stderr())
-                .isEqualTo(
-                        "Error: removing a cluster requires access to the DCS: use -c or --dcs-url instead of --api-url\n");
+                .isEqualTo("Error: removing a cluster requires access to the DCS:"
+                        + " use -c or --dcs-url instead of --api-url\n");
         assertThat(fixture.run(MEMBER, "", "list", "other").stderr())
                 .contains("a member of the cluster bench, not of other");
     }

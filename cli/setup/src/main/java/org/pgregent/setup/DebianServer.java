@@ -244,7 +244,9 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         }
     }
 
-    /** Returns warnings for the operator, if the durability of commits will not be what the server's settings suggest. */
+    /**
+     * Returns warnings for the operator, if the durability of commits will not be what the server's settings suggest.
+     */
     String durabilityWarnings() throws IOException, InterruptedException {
         String standbys = sql("SHOW synchronous_standby_names");
         String commit = sql("SHOW synchronous_commit");

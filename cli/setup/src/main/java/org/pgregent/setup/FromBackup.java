@@ -41,11 +41,15 @@ import org.pgregent.pg.copy.Users;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
-/** The part of {@code regent init} that restores a lost cluster's database. An exit of the process removes the repository's keys. */
+/**
+ * The part of {@code regent init} that restores a lost cluster's database. An exit of the process removes the
+ * repository's keys.
+ */
 final class FromBackup {
     /** These would make a copy write to the original's archive, or depend on the lost machines. */
-    private static final Pattern NOT_KEPT = Pattern.compile(
-            "archive_.*|ssl.*_file|ssl|synchronous_standby_names|synchronized_standby_slots|include.*|(hba|ident|external_pid)_file|data_directory");
+    private static final Pattern NOT_KEPT =
+            Pattern.compile("archive_.*|ssl.*_file|ssl|synchronous_standby_names|synchronized_standby_slots"
+                    + "|include.*|(hba|ident|external_pid)_file|data_directory");
 
     private static final Set<String> SIZES =
             Set.of("shared_buffers", "effective_cache_size", "max_wal_size", "min_wal_size", "max_slot_wal_keep_size");
@@ -55,9 +59,9 @@ final class FromBackup {
         @Option(
                 names = "--from-backup",
                 paramLabel = "REPO",
-                description =
-                        "Restore the database and its settings from the repository of 'regentctl backup enable', up to the"
-                                + " end of its archive or --to TIME. The new cluster does not write to it.")
+                description = "Restore the database and its settings from the"
+                        + " repository of 'regentctl backup enable', up to the"
+                        + " end of its archive or --to TIME. The new cluster does not write to it.")
         Optional<String> location = Optional.empty();
 
         @Mixin
@@ -176,11 +180,9 @@ final class FromBackup {
                 new PgConfig.Authentication(superuser, credentials(settings.replication()), superuser)));
         statements.add("SELECT '" + SUBSCRIBES + "' FROM pg_subscription WHERE subenabled LIMIT 1");
 
-        statements.add(
-                "SELECT string_agg(rolname, ', ') AS privileged FROM pg_authid WHERE (rolsuper OR rolreplication) AND rolpassword IS NOT NULL AND rolname NOT IN ('%s', '%s')"
-                        .formatted(
-                                settings.superuser().name(),
-                                settings.replication().name()));
+        statements.add(("SELECT string_agg(rolname, ', ') AS privileged FROM pg_authid WHERE (rolsuper"
+                        + " OR rolreplication) AND rolpassword IS NOT NULL AND rolname NOT IN ('%s', '%s')")
+                .formatted(settings.superuser().name(), settings.replication().name()));
         String output = String.join("\n", database.beginGeneration(source, bin, statements));
         Pattern.compile("privileged = \"(.*)\"")
                 .matcher(output)
@@ -190,8 +192,8 @@ final class FromBackup {
                                 + roles.group(1) + ".")));
         if (output.contains(SUBSCRIBES)) {
             parameters.put("max_logical_replication_workers", 0);
-            System.out.println(
-                    "Subscriptions stay off, because a copy would take changes away from the original. To run them, raise max_logical_replication_workers.");
+            System.out.println("Subscriptions stay off, because a copy would take changes away from the original."
+                    + " To run them, raise max_logical_replication_workers.");
         }
         return settings;
     }
@@ -233,9 +235,9 @@ final class FromBackup {
                     + ". 'regentctl edit-config' sets them.");
         }
         if (inherited.hasSlots()) {
-            summary.add(
-                    "The permanent replication slots are new, so their consumers lack the changes that they had not received."
-                            + " A slot without a consumer retains WAL.");
+            summary.add("The permanent replication slots are new,"
+                    + " so their consumers lack the changes that they had not received."
+                    + " A slot without a consumer retains WAL.");
         }
     }
 
@@ -315,22 +317,26 @@ final class FromBackup {
                     + " enable' with a new path, new keys and a new passphrase, then 'sudo regentctl backup trust'.";
         }
         return Terminal.harmless(String.join("\n", summary))
-                + "\nBACKUPS ARE OFF, so that a copy cannot damage the original's. If the original is gone for good, run 'sudo regentctl backup enable --repo "
+                + "\nBACKUPS ARE OFF, so that a copy cannot damage the original's."
+                + " If the original is gone for good, run 'sudo regentctl backup enable --repo "
                 + (ofFormerVersion
                         ? "...' with a new path, because the repository has gone on to another version."
                         : options.location.orElseThrow() + " --take-over' with its options.");
     }
 
-    /** Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one here. */
+    /**
+     * Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one
+     * here.
+     */
     static List<String> safe(List<String> rules) {
         List<String> kept = rules.stream()
                 .filter(rule -> Secrets.shown("pg_hba.conf", rule).equals(rule)
                         && !rule.matches("host\\w*(\\s+[^\\s#]+){3,}\\s+\"?trust\\b.*"))
                 .toList();
         if (kept.size() < rules.size()) {
-            System.out.println(
-                    (rules.size() - kept.size())
-                            + " rules of pg_hba.conf are left out, because they contain a secret, or admit hosts without a password.");
+            System.out.println((rules.size() - kept.size())
+                    + " rules of pg_hba.conf are left out,"
+                    + " because they contain a secret, or admit hosts without a password.");
         }
         return kept;
     }

@@ -36,8 +36,10 @@ import picocli.CommandLine.Option;
         description = {
             "Creates a cluster with this machine as its first primary.",
             "",
-            "The command prints a 'regent join' command for the other machines and waits for them. When all have joined, each"
-                    + " writes its configuration to /etc/pgregent and starts the service pgregent. Until then nothing is changed.",
+            "The command prints a 'regent join' command for the other"
+                    + " machines and waits for them. When all have joined, each"
+                    + " writes its configuration to /etc/pgregent and starts the service pgregent."
+                    + " Until then nothing is changed.",
             "",
             "The cluster has an embedded ZooKeeper quorum, TLS, generated passwords, synchronous replication,"
                     + " and settings for its smallest node. The machines"
@@ -47,7 +49,8 @@ import picocli.CommandLine.Option;
         footer = {
             "",
             "Examples",
-            "  sudo regent init --nodes 3            three machines; one of them may be a witness ('regent join --witness')",
+            "  sudo regent init --nodes 3            three machines;"
+                    + " one of them may be a witness ('regent join --witness')",
             "  sudo regent init --nodes 3 --adopt    the same, with this machine's existing database",
             "  sudo regent init --from-backup REPO   the same, with the database of a lost cluster",
             "  regent init --out DIR --node n1=10.0.0.1 --node n2=10.0.0.2 --witness w=10.0.0.3",
@@ -80,8 +83,8 @@ public final class InitCommand extends SetupCommand {
 
     @Option(
             names = "--adopt",
-            description =
-                    "Take over the running PostgreSQL server on --port, with its data and settings. It is restarted once.")
+            description = "Take over the running PostgreSQL server on --port,"
+                    + " with its data and settings. It is restarted once.")
     private boolean adopt;
 
     @Option(
@@ -99,8 +102,8 @@ public final class InitCommand extends SetupCommand {
     @Option(
             names = "--memory",
             paramLabel = "SIZE",
-            description =
-                    "The memory to tune PostgreSQL for, such as 16GB. Default: that of the smallest node; unknown with --out.")
+            description = "The memory to tune PostgreSQL for, such as 16GB."
+                    + " Default: that of the smallest node; unknown with --out.")
     private Optional<String> memory = Optional.empty();
 
     @Mixin
@@ -139,8 +142,8 @@ public final class InitCommand extends SetupCommand {
                         || count.filter(given -> given != named.size() + witnesses.size())
                                 .isPresent()
                 : !named.isEmpty() || !witnesses.isEmpty()) {
-            throw new SetupException(
-                    "--out needs a --node or --witness for each machine and excludes --adopt, and --node and --witness need --out: see 'regent init --help'");
+            throw new SetupException("--out needs a --node or --witness for each machine and excludes --adopt,"
+                    + " and --node and --witness need --out: see 'regent init --help'");
         }
         if (backup.location.isPresent() ? adopt || out.isPresent() || version.isPresent() : backup.target.isGiven()) {
             throw new SetupException(
@@ -236,8 +239,8 @@ public final class InitCommand extends SetupCommand {
                     // The first quorum needs every machine, so the database keeps running until all others are up.
                     adopted.get().createRoles(settings);
                     invitation.start();
-                    invitation.awaitAgents(
-                            "The database was not stopped. Repeat the commands on all machines; 'regent join' says what to remove first");
+                    invitation.awaitAgents("The database was not stopped. Repeat the commands on all machines;"
+                            + " 'regent join' says what to remove first");
                     machine.start(() -> {});
                 } else {
                     if (restored.isPresent()) {
@@ -286,7 +289,8 @@ public final class InitCommand extends SetupCommand {
             System.out.println(
                     bytes == 0
                             ? "PostgreSQL keeps its small defaults for memory. To size it, add --memory."
-                            : "Sizing PostgreSQL for %s MB of memory: shared_buffers = %s. 'regentctl show-config' shows all settings."
+                            : ("Sizing PostgreSQL for %s MB of memory: shared_buffers = %s."
+                                            + " 'regentctl show-config' shows all settings.")
                                     .formatted(bytes >> 20, parameters.get("shared_buffers")));
         }
         return NodeFiles.bootstrap(

@@ -49,8 +49,8 @@ import org.pgregent.pg.config.PoolerSettings;
 import picocli.CommandLine.Option;
 
 /**
- * The inviter's side of the join protocol, which a rotation uses too. Background threads only authenticate connections. All other work happens in
- * the caller's thread.
+ * The inviter's side of the join protocol, which a rotation uses too. Background threads only authenticate connections.
+ * All other work happens in the caller's thread.
  */
 final class Invitation implements AutoCloseable {
 
@@ -178,8 +178,8 @@ final class Invitation implements AutoCloseable {
     }
 
     /**
-     * Prints the token and waits until {@code count} new machines have passed all checks. A machine that fails a check or
-     * disconnects does not use the token up.
+     * Prints the token and waits until {@code count} new machines have passed all checks. A machine that fails a check
+     * or disconnects does not use the token up.
      */
     List<Node> gather(int count, List<HostPort> ownEndpoints, Admission admission)
             throws IOException, InterruptedException {
@@ -248,9 +248,9 @@ final class Invitation implements AutoCloseable {
                 .section("parameters")
                 .getOrDefault("shared_buffers", 0);
         if (Conversions.integer(buffers, "8kB").orElse(0L) > offered.memory() / 8192) {
-            throw new SetupException(
-                    "%s has %s MB of memory, but shared_buffers is %s: use a larger machine, or lower that with 'regentctl edit-config'"
-                            .formatted(node.name(), offered.memory() >> 20, buffers));
+            throw new SetupException(("%s has %s MB of memory, but shared_buffers is %s:"
+                            + " use a larger machine, or lower that with 'regentctl edit-config'")
+                    .formatted(node.name(), offered.memory() >> 20, buffers));
         }
     }
 
@@ -297,7 +297,10 @@ final class Invitation implements AutoCloseable {
         }
     }
 
-    /** Sends the secrets and certificates. The machines write their files, and delete them unless {@link #start} follows. */
+    /**
+     * Sends the secrets and certificates. The machines write their files, and delete them unless {@link #start}
+     * follows.
+     */
     void install(ServerList servers) throws GeneralSecurityException, IOException {
         for (Guest guest : guests) {
             PublicKey key = KeyFactory.getInstance("EC")
@@ -311,7 +314,9 @@ final class Invitation implements AutoCloseable {
         }
     }
 
-    /** Lets the machines start their agents. A failure on one does not stop the others, which it would leave waiting. */
+    /**
+     * Lets the machines start their agents. A failure on one does not stop the others, which it would leave waiting.
+     */
     void start() {
         for (Guest guest : guests) {
             try {
@@ -323,8 +328,8 @@ final class Invitation implements AutoCloseable {
     }
 
     /**
-     * Performs a step of a rotation on all machines at once, including this one, and returns the results by name. Unlike
-     * a report, it fails if one of the {@code expected} other machines has left.
+     * Performs a step of a rotation on all machines at once, including this one, and returns the results by name.
+     * Unlike a report, it fails if one of the {@code expected} other machines has left.
      */
     Map<String, String> perform(Channel.Perform step, NodeRotation own, int expected)
             throws IOException, InterruptedException {
@@ -370,8 +375,8 @@ final class Invitation implements AutoCloseable {
         Cluster cluster = new ClusterConnector(
                         config, Optional.of(api), new HttpMemberApi(config, false), config::connect)
                 .cluster(Optional.empty(), Optional.empty());
-        report(
-                "The agents are starting; 'journalctl -fu pgregent' shows their log. Ctrl-C now stops only this display.");
+        report("The agents are starting; 'journalctl -fu pgregent' shows their log."
+                + " Ctrl-C now stops only this display.");
         Deadline deadline = Deadline.in(START_TIMEOUT);
         while (deadline.awaitNextAttempt(POLL)) {
             refuseLateArrivals();

@@ -31,7 +31,8 @@ import picocli.CommandLine.Mixin;
         description = {
             "Adds one machine to the cluster of this node.",
             "",
-            "The command prints a 'regent join' command for the new machine and waits for it. No agent is restarted, and the"
+            "The command prints a 'regent join' command for the new machine and waits for it."
+                    + " No agent is restarted, and the"
                     + " primary does not change. A reinstalled machine may join with its former name and address.",
             ""
         })

@@ -27,7 +27,8 @@ import picocli.CommandLine.Parameters;
         description = {
             "Makes this machine a node of the cluster whose 'regent init' or 'regent invite' printed the token.",
             "",
-            "The command checks the ports and the PostgreSQL version, writes the configuration to /etc/pgregent and starts the"
+            "The command checks the ports and the PostgreSQL version,"
+                    + " writes the configuration to /etc/pgregent and starts the"
                     + " service pgregent. If a check fails, nothing is changed, and the same token can be used again.",
             "",
             "A machine that 'regent recover' has removed is erased first, after you have typed the cluster's name."

@@ -247,7 +247,8 @@ public final class RecoverCommand extends SetupCommand {
         if (!answers.isEmpty()) {
             throw new SetupException(
                     "other machines answer, and may be or become a primary: " + String.join(", ", answers.keySet())
-                            + ". Start their agents to regain the majority. Otherwise stop the agent and PostgreSQL on all but the machine with the latest data. Nothing was changed");
+                            + ". Start their agents to regain the majority. Otherwise stop the agent and"
+                            + " PostgreSQL on all but the machine with the latest data. Nothing was changed");
         }
     }
 
@@ -291,8 +292,8 @@ public final class RecoverCommand extends SetupCommand {
     }
 
     private static void awaitPrimary(LocalServer server) throws IOException, InterruptedException {
-        System.out.println(
-                "The agent waits until any lease of a former primary has expired. 'journalctl -fu pgregent' shows its log; Ctrl-C stops only this display.");
+        System.out.println("The agent waits until any lease of a former primary has expired."
+                + " 'journalctl -fu pgregent' shows its log; Ctrl-C stops only this display.");
         Optional<String> replayed = Optional.empty();
         Deadline deadline = Deadline.in(START_TIMEOUT);
         while (!query(server, "SELECT pg_is_in_recovery()").equals(Optional.of("f"))) {

@@ -13,7 +13,8 @@ import picocli.CommandLine.Command;
         description = {
             "Updates this node's servers.yml after another node has added or removed a machine.",
             "",
-            "The quorum already uses the new list, so nothing is restarted. The agent reads the file at its next start.",
+            "The quorum already uses the new list, so nothing is restarted."
+                    + " The agent reads the file at its next start.",
             ""
         })
 public final class RefreshCommand extends SetupCommand {

@@ -34,10 +34,12 @@ import picocli.CommandLine.Option;
         description = {
             "Renews this node's TLS certificate for five years.",
             "",
-            "pgregent-renew.timer does this by itself, two years before the certificate expires. Nothing is restarted, and open"
+            "pgregent-renew.timer does this by itself, two years before the certificate expires."
+                    + " Nothing is restarted, and open"
                     + " connections stay open.",
             "",
-            "A witness does not have the CA's key. A database node renews its certificate too, and this command on the witness"
+            "A witness does not have the CA's key."
+                    + " A database node renews its certificate too, and this command on the witness"
                     + " then fetches it.",
             ""
         })

@@ -22,10 +22,12 @@ import picocli.CommandLine.Parameters;
         description = {
             "Replaces the cluster's CA, all keys and certificates, the quorum secret and the passwords.",
             "",
-            "Run it without a token on a database node. It prints the CAs that clients need, shows what an intruder could have"
+            "Run it without a token on a database node."
+                    + " It prints the CAs that clients need, shows what an intruder could have"
                     + " planted, and asks. Then it prints a command for the other machines and waits for them.",
             "",
-            "PostgreSQL keeps running. The agents restart together, so there is no failover and no health check for some seconds."
+            "PostgreSQL keeps running. The agents restart together,"
+                    + " so there is no failover and no health check for some seconds."
                     + " After an interruption, repeat the same commands.",
             ""
         },

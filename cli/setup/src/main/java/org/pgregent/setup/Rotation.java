@@ -248,8 +248,8 @@ final class Rotation {
         List<String> notes = new ArrayList<>();
         try (ClusterConnector connector = SetupCommand.connector(SetupCommand.read(configDir))) {
             awaitMembers(connector, invitation);
-            outcome =
-                    "The secrets are replaced, but the cluster may still be paused: repeat the commands on all machines";
+            outcome = "The secrets are replaced, but the cluster may still be paused:"
+                    + " repeat the commands on all machines";
             endSessions(invitation, Poolers.DISCONNECT);
             if (pending.hasPaused()) {
                 setPause(connector, false);

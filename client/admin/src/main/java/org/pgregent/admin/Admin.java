@@ -55,8 +55,8 @@ import org.pgregent.host.tls.TlsFiles;
  * admin.backup().onProgress(System.out::println).await(Duration.ofHours(1));
  * }</pre>
  *
- * <p>A method that starts long work returns an {@link Operation} as soon as an agent has admitted it. Work that destroys
- * something has two steps: a method whose name begins with "plan", and {@link #confirm}.
+ * <p>A method that starts long work returns an {@link Operation} as soon as an agent has admitted it. Work that
+ * destroys something has two steps: a method whose name begins with "plan", and {@link #confirm}.
  *
  * <p>After a {@link RefusedException}, nothing was changed. After an {@link OutcomeUnknownException}, the work may have
  * been done. An instance is thread-safe, and need not be closed.
@@ -76,8 +76,8 @@ public final class Admin {
     }
 
     /**
-     * Returns a client that gives this ID to the operation that it starts. A request that is repeated with the same ID, even by
-     * another process, returns the first operation instead of running again.
+     * Returns a client that gives this ID to the operation that it starts. A request that is repeated with the same ID,
+     * even by another process, returns the first operation instead of running again.
      */
     public Admin withId(String operationId) {
         Call.requireValidId(operationId);
@@ -264,7 +264,9 @@ public final class Admin {
             }
         }
 
-        /** Trusts only the CAs in this PEM file, such as the cluster's ca.crt. The file is read again when it changes. */
+        /**
+         * Trusts only the CAs in this PEM file, such as the cluster's ca.crt. The file is read again when it changes.
+         */
         public Builder ca(Path file) throws IOException {
             TlsFiles files =
                     new TlsFiles(Optional.of(file), Optional.empty(), Optional.empty(), Optional.empty(), true);

@@ -21,8 +21,9 @@ final class AgentHttp {
     }
 
     /**
-     * Lets the threads of a client end. They normally do once it has been collected and has no open request. Before Java
-     * 21, a response that was canceled counts as open forever, and only an interrupt of the selector thread ends them.
+     * Lets the threads of a client end. They normally do once it has been collected and has no open request. Before
+     * Java 21, a response that was canceled counts as open forever, and only an interrupt of the selector thread ends
+     * them.
      */
     static void release(HttpClient client) {
         Matcher id = Pattern.compile("\\((\\d+)\\)$").matcher(client.toString());

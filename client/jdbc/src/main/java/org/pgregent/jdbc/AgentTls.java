@@ -24,7 +24,9 @@ import javax.security.auth.callback.PasswordCallback;
 import org.postgresql.ssl.LazyKeyManager;
 import org.postgresql.ssl.PKCS12KeyManager;
 
-/** Trusts the CAs in a file, which is read for each handshake, so that they can be replaced while the application runs. */
+/**
+ * Trusts the CAs in a file, which is read for each handshake, so that they can be replaced while the application runs.
+ */
 final class AgentTls implements X509TrustManager {
 
     private final Path file;
@@ -83,7 +85,9 @@ final class AgentTls implements X509TrustManager {
             return (X509TrustManager) factory.getTrustManagers()[0];
         } catch (IOException | GeneralSecurityException e) {
             throw new CertificateException(
-                    "cannot read sslrootcert %s (%s); it must be a copy of the cluster's CA certificate, such as /etc/pgregent/ca.crt"
+                    ("cannot read sslrootcert %s (%s);"
+                                    + " it must be a copy of the cluster's CA certificate,"
+                                    + " such as /etc/pgregent/ca.crt")
                             .formatted(file.toAbsolutePath(), e),
                     e);
         }

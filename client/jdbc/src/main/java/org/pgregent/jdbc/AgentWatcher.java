@@ -109,14 +109,18 @@ final class AgentWatcher implements Runnable {
         }
     }
 
-    /** Tries the other scheme to find out whether TLS is the cause. That request has no secret, and its answer is not used. */
+    /**
+     * Tries the other scheme to find out whether TLS is the cause. That request has no secret, and its answer is not
+     * used.
+     */
     private Failure diagnose(Exception failure) throws InterruptedException {
         boolean https = agent.getScheme().equals("https");
         Optional<CertificateException> untrusted = causeOfType(failure, CertificateException.class);
         if (untrusted.isPresent()) {
             return new Failure(
                     "its certificate is not accepted (" + untrusted.get().getMessage()
-                            + "); set sslrootcert to the cluster's CA, and use the address for which the certificate was issued",
+                            + "); set sslrootcert to the cluster's CA,"
+                            + " and use the address for which the certificate was issued",
                     true);
         } else if (causeOfType(failure, ConnectException.class).isPresent()) {
             return new Failure("cannot connect; check the address, and that the agent is running", false);
@@ -258,8 +262,8 @@ final class AgentWatcher implements Runnable {
     }
 
     /**
-     * Queues the lines that each part of a response completes. An empty element marks its end. The JDK's line subscriber
-     * needs quadratic time, which is several seconds for the longest line that an impostor can send.
+     * Queues the lines that each part of a response completes. An empty element marks its end. The JDK's line
+     * subscriber needs quadratic time, which is several seconds for the longest line that an impostor can send.
      */
     private static final class Lines implements Flow.Subscriber<List<ByteBuffer>> {
         final BlockingQueue<Optional<List<String>>> queue = new LinkedBlockingQueue<>();

@@ -31,7 +31,9 @@ final class Connector {
     /** A connection, and its TCP socket unless the application has a socket factory of its own. */
     record Link(BaseConnection connection, Optional<Socket> socket) implements AutoCloseable {
 
-        /** Java cannot close a TLS socket while a thread is blocked in sending on it, so the one below is closed first. */
+        /**
+         * Java cannot close a TLS socket while a thread is blocked in sending on it, so the one below is closed first.
+         */
         void abort() {
             try {
                 if (socket.isPresent()) {

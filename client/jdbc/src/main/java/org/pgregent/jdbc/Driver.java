@@ -15,7 +15,8 @@ import org.jspecify.annotations.Nullable;
 import org.postgresql.PGProperty;
 
 /**
- * The JDBC driver for URLs that name the REST APIs of a cluster's agents. It registers itself with {@link DriverManager}.
+ * The JDBC driver for URLs that name the REST APIs of a cluster's agents. It registers itself with {@link
+ * DriverManager}.
  *
  * <pre>{@code
  * DriverManager.getConnection("jdbc:pgregent://db1:8008,db2:8008,db3:8008/app?sslrootcert=ca.crt", user, password);
@@ -23,8 +24,8 @@ import org.postgresql.PGProperty;
  *
  * <p>It waits for a primary when it connects, and aborts the connections to a server that is lost. A connection never
  * changes its session; {@link RegentDataSource} lists the errors with which it ends. The parameters {@code
- * targetServerType}, {@code maxLagBytes}, {@code agentTls}, {@code servers} and {@code loginTimeout} are its own. All others
- * are passed to the PostgreSQL driver.
+ * targetServerType}, {@code maxLagBytes}, {@code agentTls}, {@code servers} and {@code loginTimeout} are its own. All
+ * others are passed to the PostgreSQL driver.
  */
 public final class Driver implements java.sql.Driver {
 

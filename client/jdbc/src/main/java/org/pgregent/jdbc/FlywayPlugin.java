@@ -12,8 +12,8 @@ import org.flywaydb.core.internal.parser.Parser;
 import org.flywaydb.core.internal.parser.ParsingContext;
 
 /**
- * Tells Flyway which driver a {@code jdbc:pgregent:} URL needs. Once connected, Flyway uses its own support for PostgreSQL.
- * This class is public only for {@link java.util.ServiceLoader}, and is loaded only by Flyway.
+ * Tells Flyway which driver a {@code jdbc:pgregent:} URL needs. Once connected, Flyway uses its own support for
+ * PostgreSQL. This class is public only for {@link java.util.ServiceLoader}, and is loaded only by Flyway.
  */
 public final class FlywayPlugin extends BaseDatabaseType {
 

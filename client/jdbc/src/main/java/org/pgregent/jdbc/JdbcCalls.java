@@ -32,12 +32,15 @@ final class JdbcCalls implements InvocationHandler {
 
     private static final Class<?>[] CONNECTION = {Connection.class, PGConnection.class};
 
-    /** The server has ended the session while no commit was under way: by one of its timeouts for idle or long transactions. */
+    /**
+     * The server has ended the session while no commit was under way: by one of its timeouts for idle or long
+     * transactions.
+     */
     private static final Set<String> SERVER_TIMEOUTS = Set.of("25P03", "25P04", "57P05");
 
     /**
-     * Matches SQL that may commit although autocommit is off; after a ROLLBACK, the next statement does. It is used only after an error, and can only turn "rolled
-     * back" into "in doubt".
+     * Matches SQL that may commit although autocommit is off; after a ROLLBACK, the next statement does. It is used
+     * only after an error, and can only turn "rolled back" into "in doubt".
      */
     private static final Pattern MAY_COMMIT =
             Pattern.compile("(?i)(?:^|[;/\\r\\n])[ \\t\\f]*+(?:commit|end|prepare|rollback|abort)\\b");
@@ -196,7 +199,9 @@ final class JdbcCalls implements InvocationHandler {
         }
     }
 
-    /** A pool sets the schema after it has turned autocommit off. The transaction of that SET would block each drain. */
+    /**
+     * A pool sets the schema after it has turned autocommit off. The transaction of that SET would block each drain.
+     */
     private @Nullable Object outsideTransaction(Method method, Object @Nullable [] arguments) throws Throwable {
         if (session.autoCommit || session.inTransaction() || session.isClosed() || !session.isBeingPrepared()) {
             return call(method, arguments, false);
@@ -269,8 +274,9 @@ final class JdbcCalls implements InvocationHandler {
     }
 
     /**
-     * Returns whether a call succeeds although the session has ended. An error in the clean-up after a transaction would
-     * hide that transaction's outcome. clearWarnings fails once the end is reported, so that a pool discards the connection.
+     * Returns whether a call succeeds although the session has ended. An error in the clean-up after a transaction
+     * would hide that transaction's outcome. clearWarnings fails once the end is reported, so that a pool discards the
+     * connection.
      */
     private boolean needsNoSession(Method method, TransactionState before) {
         boolean idle = before == TransactionState.IDLE;
@@ -311,9 +317,10 @@ final class JdbcCalls implements InvocationHandler {
         session.reported = true;
         String state = String.valueOf(e.getSQLState());
         if (end == Session.End.DRAINED) {
-            return new SessionClosedException(
-                    "this connection was closed for a switchover or a restart while it had no transaction, and the call was not executed;"
-                            + " open a new connection. To avoid this error, borrow connections through SwitchoverGate and return them soon");
+            return new SessionClosedException("this connection was closed for a switchover or a restart"
+                    + " while it had no transaction, and the call was not executed;"
+                    + " open a new connection. To avoid this error,"
+                    + " borrow connections through SwitchoverGate and return them soon");
         } else if (again) {
             return end == Session.End.CLOSED
                     ? e
@@ -326,13 +333,15 @@ final class JdbcCalls implements InvocationHandler {
         boolean lost = end == Session.End.LOST || end == null && !timedOut && !session.router.hasSurvived(session);
         if (inDoubt && (lost || state.startsWith("08"))) {
             return new SQLNonTransientConnectionException(
-                    "the connection to the server was lost during a commit; check whether the transaction was committed before you repeat it",
+                    "the connection to the server was lost during a commit;"
+                            + " check whether the transaction was committed before you repeat it",
                     "08007",
                     e);
         }
         return lost
                 ? new SQLTransactionRollbackException(
-                        "the connection to the server was lost, and nothing was committed; repeat the transaction on a new connection",
+                        "the connection to the server was lost, and nothing was committed;"
+                                + " repeat the transaction on a new connection",
                         "40001",
                         e)
                 : e;

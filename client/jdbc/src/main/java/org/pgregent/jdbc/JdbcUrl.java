@@ -62,8 +62,8 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
             }
         }
         if (given.containsKey("service")) {
-            throw invalid(
-                    "service is not supported, because the agents choose the server; copy its other parameters into the URL");
+            throw invalid("service is not supported, because the agents choose the server;"
+                    + " copy its other parameters into the URL");
         }
         try {
             given.forEach(SslParameters::check);

@@ -12,8 +12,9 @@ import javax.sql.DataSource;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A data source that connects to the primary, or to the standbys, of a cluster. It is the counterpart of {@link Driver} for
- * an application that has a {@link Cluster}. It is not a pool; use it below one, and {@link SwitchoverGate} above. Thread-safe.
+ * A data source that connects to the primary, or to the standbys, of a cluster. It is the counterpart of {@link Driver}
+ * for an application that has a {@link Cluster}. It is not a pool; use it below one, and {@link SwitchoverGate} above.
+ * Thread-safe.
  *
  * <pre>{@code
  * Cluster cluster = Cluster.connect("http://db1:8008", "http://db2:8008", "http://db3:8008");

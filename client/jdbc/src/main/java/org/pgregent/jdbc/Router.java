@@ -27,7 +27,8 @@ import org.pgregent.jdbc.Servers.Probe;
 import org.pgregent.jdbc.Servers.Role;
 
 /**
- * Chooses the server for the connections of one {@link Route}. One thread per server probes its role by SQL, so that a server that hangs delays no other. Another thread ends the sessions that are lost or drained. Thread-safe.
+ * Chooses the server for the connections of one {@link Route}. One thread per server probes its role by SQL, so that a
+ * server that hangs delays no other. Another thread ends the sessions that are lost or drained. Thread-safe.
  */
 final class Router {
 
@@ -122,7 +123,10 @@ final class Router {
                         && servers.primary().equals(Optional.of(session.address));
     }
 
-    /** Returns whether the session must be aborted, even within a transaction. After a reset of the server's machine, nothing else closes its socket. */
+    /**
+     * Returns whether the session must be aborted, even within a transaction. After a reset of the server's machine,
+     * nothing else closes its socket.
+     */
     boolean isLost(Session session) {
         Probe probe = servers.probes().get(session.address);
         return closed

@@ -9,7 +9,10 @@ import java.util.Optional;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
 
-/** The routers of one {@link Cluster}. A router that has been unused for a minute is closed, with its monitors. Thread-safe. */
+/**
+ * The routers of one {@link Cluster}. A router that has been unused for a minute is closed, with its monitors.
+ * Thread-safe.
+ */
 final class Routers {
 
     private static final Duration UNUSED_MAX = Duration.ofMinutes(1);

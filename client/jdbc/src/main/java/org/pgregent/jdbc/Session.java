@@ -131,7 +131,9 @@ final class Session {
         return current == null ? quietAt == null : current.returning;
     }
 
-    /** Marks the session as borrowed by this thread. Returns null if it is closed, or must not begin a transaction now. */
+    /**
+     * Marks the session as borrowed by this thread. Returns null if it is closed, or must not begin a transaction now.
+     */
     @Nullable
     Loan lend() throws InterruptedException, SQLException {
         lock.lockInterruptibly();
@@ -175,8 +177,8 @@ final class Session {
     }
 
     /**
-     * While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. A borrower
-     * that has turned autocommit off is about to begin a transaction.
+     * While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. A
+     * borrower that has turned autocommit off is about to begin a transaction.
      */
     private boolean mustDrain() {
         if (!isDraining() || inTransaction() || isClosed()) {

@@ -13,7 +13,9 @@ final class SslParameters {
 
     private SslParameters() {}
 
-    /** Throws {@link IllegalArgumentException} if the parameter is {@code ssl} or {@code sslmode} with an unknown value. */
+    /**
+     * Throws {@link IllegalArgumentException} if the parameter is {@code ssl} or {@code sslmode} with an unknown value.
+     */
     static void check(String name, String value) {
         List<String> known = VALUES.get(name);
         boolean bareSsl = name.equals("ssl") && value.isEmpty();

@@ -47,8 +47,8 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
     }
 
     /**
-     * Borrows a connection whose session is open. Waits for the end of a drain, but not longer than the pool's connection
-     * timeout, or 60 s if it has none.
+     * Borrows a connection whose session is open. Waits for the end of a drain, but not longer than the pool's
+     * connection timeout, or 60 s if it has none.
      *
      * @throws SQLException with SQLSTATE {@code 08001} if that time has passed or the thread is interrupted
      */
@@ -96,7 +96,8 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
                 }
                 if (session.isClosed() && closed.merge(session, 1, Integer::sum) > REPETITIONS_MAX) {
                     throw new SQLException(
-                            "the pool keeps a connection that is closed; make it validate connections when they are borrowed",
+                            "the pool keeps a connection that is closed;"
+                                    + " make it validate connections when they are borrowed",
                             "08003");
                 }
                 awaitEndOfDrain(session, start);
@@ -112,7 +113,8 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
             return pooled.unwrap(Session.class);
         } catch (SQLException e) {
             throw new SQLException(
-                    "the pool below SwitchoverGate does not use pgregent's driver; give it a URL that begins with jdbc:pgregent://",
+                    "the pool below SwitchoverGate does not use pgregent's driver;"
+                            + " give it a URL that begins with jdbc:pgregent://",
                     "08001",
                     e);
         }

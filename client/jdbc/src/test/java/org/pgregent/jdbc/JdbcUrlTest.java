@@ -20,7 +20,8 @@ class JdbcUrlTest {
         Properties properties = new Properties();
         properties.putAll(Map.of("user", "ignored", "password", "secret"));
         JdbcUrl url = JdbcUrl.parse(
-                "jdbc:pgregent://db1,[::1]:9/my%20app?sslrootcert=ca.crt&user=app&targetServerType=secondary&maxLagBytes=5&options=-c%20a=b",
+                "jdbc:pgregent://db1,[::1]:9/my%20app?sslrootcert=ca.crt&user=app"
+                        + "&targetServerType=secondary&maxLagBytes=5&options=-c%20a=b",
                 properties);
 
         assertThat(url.agents().uris())

@@ -102,7 +102,8 @@ class TopologyTest {
         report(
                 A,
                 Report.parse(
-                        "{\"members\": [{\"host\": \"a\", \"port\": 1, \"api_url\": \"http://a\", \"role\": \"leader\"}], \"draining\": true, \"pause_seconds\": 100}",
+                        "{\"members\": [{\"host\": \"a\", \"port\": 1, \"api_url\":"
+                                + " \"http://a\", \"role\": \"leader\"}], \"draining\": true, \"pause_seconds\": 100}",
                         true,
                         false));
         assertThat(topology.draining(Duration.ofSeconds(139).toNanos())).isTrue();

@@ -13,7 +13,10 @@ import org.springframework.core.env.ConfigurableEnvironment;
 import org.springframework.core.env.EnumerablePropertySource;
 import org.springframework.core.env.MapPropertySource;
 
-/** Makes a {@code jdbc:pgregent:} URL work. It uses no class of Spring Boot itself, so one jar serves its versions 3 and 4. */
+/**
+ * Makes a {@code jdbc:pgregent:} URL work. It uses no class of Spring Boot itself, so one jar serves its versions 3 and
+ * 4.
+ */
 @Configuration(proxyBeanMethods = false)
 public final class PgRegentAutoConfiguration {
 

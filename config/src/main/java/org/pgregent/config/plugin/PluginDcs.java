@@ -14,7 +14,10 @@ import org.pgregent.dcs.spi.ServiceRegistry;
 import org.pgregent.dcs.spi.Watch;
 import org.pgregent.dcs.spi.WriteResult;
 
-/** Wraps a plug-in's DCS connection. Calls run with the plug-in's context class loader, and watch callbacks with the agent's. */
+/**
+ * Wraps a plug-in's DCS connection. Calls run with the plug-in's context class loader, and watch callbacks with the
+ * agent's.
+ */
 final class PluginDcs implements Dcs {
 
     private final Dcs plugin;

@@ -41,7 +41,10 @@ public final class PluginDirectory {
         this.directory = directory;
     }
 
-    /** Returns the {@code plugins} directory next to the agent's jar, or empty if it is missing or the agent does not run from a jar. */
+    /**
+     * Returns the {@code plugins} directory next to the agent's jar, or empty if it is missing or the agent does not
+     * run from a jar.
+     */
     public static Optional<Path> defaultLocation() {
         CodeSource source = PluginDirectory.class.getProtectionDomain().getCodeSource();
         return source == null || source.getLocation() == null ? Optional.empty() : nextTo(source.getLocation());

@@ -2,7 +2,10 @@ package org.pgregent.config.schema;
 
 import java.util.List;
 
-/** Thrown for an unusable configuration. The message lists all problems, one per line, each with key, value, reason and remedy. */
+/**
+ * Thrown for an unusable configuration. The message lists all problems, one per line, each with key, value, reason and
+ * remedy.
+ */
 public final class ConfigException extends Exception {
 
     private static final long serialVersionUID = 1L;

@@ -47,8 +47,8 @@ public final class DcsKeys {
                         .oneOf("default", "consistent", "stale")
                         .env(),
                 key(Kind.TEXTS, "consul.checks", "health checks whose failure invalidates the Consul session")
-                        .noEffect(
-                                "a failing check would release the leader key while the primary may still accept writes")
+                        .noEffect("a failing check would release the leader key"
+                                + " while the primary may still accept writes")
                         .env(),
                 flag("consul.register_service", "register this node as a Consul service")
                         .env(),
@@ -102,10 +102,12 @@ public final class DcsKeys {
                         "labels set on a pod while it bootstraps a cluster or clones a member"),
                 flag(
                         "use_endpoints",
-                        "keep the cluster state in Endpoints instead of ConfigMaps; the leader then points the Service to itself"),
+                        "keep the cluster state in Endpoints instead of ConfigMaps;"
+                                + " the leader then points the Service to itself"),
                 text(
                         "pod_ip",
-                        "IP address that the leader writes to the Endpoints; defaults to the address in the pod's status"),
+                        "IP address that the leader writes to the Endpoints;"
+                                + " defaults to the address in the pod's status"),
                 key(
                         Kind.LIST,
                         "ports",

@@ -32,7 +32,10 @@ public final class Document {
         return values.isEmpty();
     }
 
-    /** Returns a copy with {@code more} merged in recursively. Its values take precedence, and a null value removes the key. */
+    /**
+     * Returns a copy with {@code more} merged in recursively. Its values take precedence, and a null value removes the
+     * key.
+     */
     public Document with(Map<String, Object> more, String origin) {
         Map<String, Object> merged = new LinkedHashMap<>(values);
         Map<String, String> from = new LinkedHashMap<>(origins);

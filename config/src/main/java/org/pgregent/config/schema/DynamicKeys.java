@@ -40,7 +40,8 @@ final class DynamicKeys {
                         "maximum replication lag, in bytes, of a standby that may be promoted"),
                 Key.of(
                         NumberKey.MAXIMUM_LAG_ON_SYNCNODE,
-                        "lag in bytes behind the most advanced standby at which a synchronous standby is replaced; -1 disables this"),
+                        "lag in bytes behind the most advanced standby at which"
+                                + " a synchronous standby is replaced; -1 disables this"),
                 Key.of(NumberKey.MAX_TIMELINES_HISTORY, "maximum number of entries in the /history key; 0 keeps all"),
                 Key.of(FlagKey.CHECK_TIMELINE, "do not promote a standby whose timeline is older than the cluster's")
                         .noEffect("the timeline is always checked before a promotion"),
@@ -50,17 +51,20 @@ final class DynamicKeys {
                 Key.oldName(NumberKey.PRIMARY_START_TIMEOUT),
                 Key.of(
                         NumberKey.PRIMARY_STOP_TIMEOUT,
-                        "in synchronous mode, seconds after which a fast shutdown is escalated to an immediate one; 0 disables this"),
+                        "in synchronous mode, seconds after which a fast shutdown"
+                                + " is escalated to an immediate one; 0 disables this"),
                 Key.oldName(NumberKey.PRIMARY_STOP_TIMEOUT),
                 text("synchronous_mode", "synchronous replication mode: off, on or quorum")
                         .withDefault("off")
                         .oneOf("on", "off", "true", "false", "yes", "no", "0", "1", "quorum"),
                 Key.of(
                         FlagKey.SYNCHRONOUS_MODE_STRICT,
-                        "block commits while no synchronous standby is available, instead of falling back to asynchronous replication"),
+                        "block commits while no synchronous standby is available,"
+                                + " instead of falling back to asynchronous replication"),
                 Key.of(
                         FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS,
-                        "in synchronous mode on PostgreSQL 17 and later, send changes to the consumers of failover slots only after the synchronous standbys have them"),
+                        "in synchronous mode on PostgreSQL 17 and later, send changes to the"
+                                + " consumers of failover slots only after the synchronous standbys have them"),
                 Key.of(NumberKey.SYNCHRONOUS_NODE_COUNT, "number of standbys that must confirm each commit"),
                 text(CrossSite.KEY, "the sites from which Patroni chooses synchronous standbys")
                         .withDefault(CrossSite.SUPPORTED)
@@ -76,14 +80,17 @@ final class DynamicKeys {
                 key(
                         Kind.MAP,
                         "slots",
-                        "permanent replication slots, such as `barman: {type: physical}` or `events: {database: app, plugin: pgoutput}`;"
-                                + " a physical slot may have `cluster_type: primary` or `standby`, and a logical slot `failover: true`"),
+                        "permanent replication slots, such as `barman: {type:"
+                                + " physical}` or `events: {database: app, plugin: pgoutput}`;"
+                                + " a physical slot may have `cluster_type:"
+                                + " primary` or `standby`, and a logical slot `failover: true`"),
                 key(Kind.MAP, "permanent_slots", "legacy name of slots"),
                 key(Kind.MAP, "permanent_replication_slots", "legacy name of slots"),
                 key(
                         Kind.LIST,
                         "ignore_slots",
-                        "replication slots that are never dropped, each matched by one or more of name, type, database and plugin"),
+                        "replication slots that are never dropped,"
+                                + " each matched by one or more of name, type, database and plugin"),
                 key(
                         Kind.MAP,
                         "standby_cluster",

@@ -11,7 +11,10 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
 
-/** The schema of the top-level keys and of all sections other than {@code postgresql}, {@code restapi} and the DCS sections. */
+/**
+ * The schema of the top-level keys and of all sections other than {@code postgresql}, {@code restapi} and the DCS
+ * sections.
+ */
 final class GlobalKeys {
 
     static final List<Key> ALL = Stream.of(top(), log(), bootstrap(), ctl(), watchdog(), tags(), citus(), regent())
@@ -71,7 +74,8 @@ final class GlobalKeys {
                 key(
                                 Kind.ANY,
                                 "log.format",
-                                "format of a log line, using Python's LogRecord fields; with type json, it may be a list of fields")
+                                "format of a log line, using Python's LogRecord fields;"
+                                        + " with type json, it may be a list of fields")
                         .withDefault("%(asctime)s %(levelname)s: %(message)s")
                         .env("LOG_FORMAT", "LOGFORMAT"),
                 text("log.dateformat", "strftime format of asctime")
@@ -118,13 +122,15 @@ final class GlobalKeys {
                 key(
                                 Kind.SECTION,
                                 "bootstrap",
-                                "settings for initializing a new cluster; a node without this section never bootstraps one")
+                                "settings for initializing a new cluster;"
+                                        + " a node without this section never bootstraps one")
                         .atBootstrap(),
                 key(Kind.SECTION, "bootstrap.dcs", "initial dynamic configuration, written to the DCS at bootstrap")
                         .atBootstrap(),
                 text(
                                 "bootstrap.method",
-                                "bootstrap method: initdb, or the name of a subsection of bootstrap that defines a command")
+                                "bootstrap method:"
+                                        + " initdb, or the name of a subsection of bootstrap that defines a command")
                         .withDefault("initdb")
                         .atBootstrap(),
                 key(Kind.OPTIONS, "bootstrap.initdb", "options passed to initdb")
@@ -133,7 +139,8 @@ final class GlobalKeys {
                         .atBootstrap(),
                 text(
                                 "bootstrap.post_bootstrap",
-                                "command run on the new cluster before clients may connect; receives a connection string")
+                                "command run on the new cluster before clients may connect;"
+                                        + " receives a connection string")
                         .atBootstrap(),
                 text("bootstrap.post_init", "legacy name of post_bootstrap").atBootstrap(),
                 key(Kind.MAP, "bootstrap.users", "database users to create")
@@ -169,7 +176,8 @@ final class GlobalKeys {
         return List.of(
                 text(
                                 "watchdog.mode",
-                                "whether to use a hardware watchdog in addition to the guard process: off, automatic or required")
+                                "whether to use a hardware watchdog in addition to the guard process:"
+                                        + " off, automatic or required")
                         .withDefault("automatic")
                         .oneOf("off", "disable", "disabled", "false", "auto", "automatic", "require", "required")
                         .reloads(),
@@ -199,7 +207,8 @@ final class GlobalKeys {
                 Key.of(FlagKey.NOFAILOVER, "never make this node the leader").reloads(),
                 Key.of(
                                 NumberKey.FAILOVER_PRIORITY,
-                                "among equally up-to-date standbys, the one with the highest priority is promoted; 0 means never")
+                                "among equally up-to-date standbys,"
+                                        + " the one with the highest priority is promoted; 0 means never")
                         .reloads(),
                 Key.of(
                                 FlagKey.NOLOADBALANCE,
@@ -242,13 +251,16 @@ final class GlobalKeys {
                         .withDefault(20),
                 text(
                                 "regent.drain_timeout",
-                                "how long a switchover, restart or shutdown waits for the running transactions of poolers and cooperating clients, in seconds or with a unit; 0 turns the drain off")
+                                "how long a switchover, restart or shutdown waits for"
+                                        + " the running transactions of poolers and cooperating clients,"
+                                        + " in seconds or with a unit; 0 turns the drain off")
                         .withDefault(2)
                         .reloads(),
                 key(
                                 Kind.LIST,
                                 "regent.poolers",
-                                "PgBouncer instances that this agent pauses during a drain and directs to the primary; each item has console, and target or databases_file")
+                                "PgBouncer instances that this agent pauses during a drain and directs"
+                                        + " to the primary; each item has console, and target or databases_file")
                         .secret()
                         .reloads(),
                 text("regent.pgbouncer", "the PgBouncer program for `pooler.enabled`")

@@ -13,7 +13,10 @@ import java.util.stream.Stream;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.NumberKey;
 
-/** The schema of the {@code postgresql} section. The keys in {@link #shared} may also be set in the dynamic configuration. */
+/**
+ * The schema of the {@code postgresql} section. The keys in {@link #shared} may also be set in the dynamic
+ * configuration.
+ */
 public final class PostgresKeys {
 
     private static final List<String> ROLES = List.of("primary", "replica", "standby_leader");
@@ -39,7 +42,8 @@ public final class PostgresKeys {
         return List.of(
                 text(
                                 "postgresql.listen",
-                                "addresses and port that PostgreSQL listens on; * means all addresses; a change requires a PostgreSQL restart")
+                                "addresses and port that PostgreSQL listens on;"
+                                        + " * means all addresses; a change requires a PostgreSQL restart")
                         .required()
                         .reloads()
                         .env(),
@@ -68,7 +72,10 @@ public final class PostgresKeys {
                         .env());
     }
 
-    /** Returns the keys that control how the agent runs and connects to PostgreSQL. The dynamic configuration may supply their defaults. */
+    /**
+     * Returns the keys that control how the agent runs and connects to PostgreSQL. The dynamic configuration may supply
+     * their defaults.
+     */
     public static List<Key.Builder> withClusterWideDefaults() {
         List<Key.Builder> builders = new ArrayList<>(List.of(
                 text("postgresql.config_base_name", "base name of postgresql.conf")
@@ -124,7 +131,8 @@ public final class PostgresKeys {
                     });
             builders.add(text(
                             at + ".require_auth",
-                            "libpq connection parameter; '!password' forbids clear-text passwords, '' allows them (specific to pgregent)")
+                            "libpq connection parameter; '!password' forbids clear-text passwords,"
+                                    + " '' allows them (specific to pgregent)")
                     .defaultDescription("derived from pg_hba.conf")
                     .reloads());
         }
@@ -152,7 +160,8 @@ public final class PostgresKeys {
         builders.add(key(
                         Kind.MAP,
                         "postgresql.parameters",
-                        "PostgreSQL parameters; those that the agent controls are taken only from the dynamic configuration")
+                        "PostgreSQL parameters;"
+                                + " those that the agent controls are taken only from the dynamic configuration")
                 .reloads());
         builders.add(key(Kind.LIST, "postgresql.pg_hba", "complete contents of pg_hba.conf")
                 .reloads());
@@ -167,45 +176,42 @@ public final class PostgresKeys {
                     key(Kind.LIST, "postgresql.pg_hba_" + role, "replaces pg_hba in the role " + role),
                     key(Kind.LIST, "postgresql.pg_ident_" + role, "replaces pg_ident in the role " + role)));
         }
-        builders.addAll(
-                reloading(
-                        key(
-                                Kind.MAP,
-                                "postgresql.recovery_conf",
-                                "recovery settings of a standby, such as restore_command"),
-                        text(
-                                "postgresql.custom_conf",
-                                "file that postgresql.conf includes instead of postgresql.base.conf"),
-                        key(
-                                Kind.MAP,
-                                "postgresql.callbacks",
-                                "callback commands: on_start, on_stop, on_restart, on_reload, on_role_change"),
-                        key(
-                                        Kind.LIST,
-                                        "postgresql.create_replica_methods",
-                                        "methods for creating a standby, tried in this order")
-                                .defaultDescription("only basebackup"),
-                        key(Kind.LIST, "postgresql.create_replica_method", "legacy name of create_replica_methods"),
-                        key(Kind.OPTIONS, "postgresql.basebackup", "options passed to pg_basebackup"),
-                        key(Kind.OPTIONS, "postgresql.rewind", "options passed to pg_rewind"),
-                        Key.of(
-                                NumberKey.PG_CTL_TIMEOUT,
-                                "seconds to wait for a standby to start; the startup is not aborted after this timeout"),
-                        Key.of(
-                                NumberKey.RESTORE_COMMAND_TIMEOUT,
-                                "seconds after which a standby stops waiting for restore_command, and streams or is"
-                                        + " promoted without it; 0 waits forever, as a standby cluster does"),
-                        Key.of(FlagKey.USE_PG_REWIND, "use pg_rewind to rejoin a former primary as a standby"),
-                        Key.of(FlagKey.REMOVE_ON_REWIND_FAILURE, "reinitialize the data directory if pg_rewind fails"),
-                        Key.of(
-                                FlagKey.REMOVE_ON_DIVERGED_TIMELINES,
-                                "reinitialize the data directory if the timelines have diverged and pg_rewind cannot be used"),
-                        text(
-                                "postgresql.pre_promote",
-                                "command run before a promotion; if it fails, the node is not promoted and another may take over"),
-                        text(
-                                "postgresql.before_stop",
-                                "command run before PostgreSQL is stopped, if enough time remains before the leader lease expires")));
+        builders.addAll(reloading(
+                key(Kind.MAP, "postgresql.recovery_conf", "recovery settings of a standby, such as restore_command"),
+                text("postgresql.custom_conf", "file that postgresql.conf includes instead of postgresql.base.conf"),
+                key(
+                        Kind.MAP,
+                        "postgresql.callbacks",
+                        "callback commands: on_start, on_stop, on_restart, on_reload, on_role_change"),
+                key(
+                                Kind.LIST,
+                                "postgresql.create_replica_methods",
+                                "methods for creating a standby, tried in this order")
+                        .defaultDescription("only basebackup"),
+                key(Kind.LIST, "postgresql.create_replica_method", "legacy name of create_replica_methods"),
+                key(Kind.OPTIONS, "postgresql.basebackup", "options passed to pg_basebackup"),
+                key(Kind.OPTIONS, "postgresql.rewind", "options passed to pg_rewind"),
+                Key.of(
+                        NumberKey.PG_CTL_TIMEOUT,
+                        "seconds to wait for a standby to start;" + " the startup is not aborted after this timeout"),
+                Key.of(
+                        NumberKey.RESTORE_COMMAND_TIMEOUT,
+                        "seconds after which a standby stops waiting for restore_command, and streams or is"
+                                + " promoted without it; 0 waits forever, as a standby cluster does"),
+                Key.of(FlagKey.USE_PG_REWIND, "use pg_rewind to rejoin a former primary as a standby"),
+                Key.of(FlagKey.REMOVE_ON_REWIND_FAILURE, "reinitialize the data directory if pg_rewind fails"),
+                Key.of(
+                        FlagKey.REMOVE_ON_DIVERGED_TIMELINES,
+                        "reinitialize the data directory if the timelines"
+                                + " have diverged and pg_rewind cannot be used"),
+                text(
+                        "postgresql.pre_promote",
+                        "command run before a promotion; if it fails,"
+                                + " the node is not promoted and another may take over"),
+                text(
+                        "postgresql.before_stop",
+                        "command run before PostgreSQL is stopped,"
+                                + " if enough time remains before the leader lease expires")));
         return builders;
     }
 

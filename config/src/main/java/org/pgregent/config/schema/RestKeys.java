@@ -53,7 +53,8 @@ final class RestKeys {
                         .env(),
                 text(
                                 "restapi.verify_client",
-                                "which requests need a client certificate: none, optional (unsafe requests only) or required (all requests)")
+                                "which requests need a client certificate:"
+                                        + " none, optional (unsafe requests only) or required (all requests)")
                         .withDefault("none")
                         .oneOf("none", "optional", "required")
                         .reloads()
@@ -68,13 +69,15 @@ final class RestKeys {
                         .env(),
                 flag(
                                 "restapi.allow_unauthenticated",
-                                "if none of authentication, allowlist and verify_client is set, accept unsafe requests from"
+                                "if none of authentication, allowlist and verify_client is set,"
+                                        + " accept unsafe requests from"
                                         + " any host instead of only from this host and the members")
                         .withDefault(false)
                         .reloads(),
                 flag(
                                 "restapi.verify_members",
-                                "verify the other members' certificates against restapi.cafile before sending them a request; Patroni does not")
+                                "verify the other members' certificates against restapi.cafile"
+                                        + " before sending them a request; Patroni does not")
                         .withDefault(false)
                         .reloads(),
                 key(Kind.MAP, "restapi.http_extra_headers", "extra headers added to all responses")
@@ -91,7 +94,8 @@ final class RestKeys {
                         .env(),
                 text(
                                 "restapi.server_tokens",
-                                "content of the Server header: Minimal (Patroni and its version), ProductOnly, or Original"
+                                "content of the Server header:"
+                                        + " Minimal (Patroni and its version), ProductOnly, or Original"
                                         + " (the HTTP server's default)")
                         .withDefault("Original")
                         .oneOf("Minimal", "ProductOnly", "Original")

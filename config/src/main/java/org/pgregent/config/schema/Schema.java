@@ -76,7 +76,10 @@ public final class Schema {
                 || find(path).map(key -> key.kind() == Kind.SECTION).orElse(false);
     }
 
-    /** Returns whether the section has a secret key at any depth. A scalar given for such a section may be a misplaced secret. */
+    /**
+     * Returns whether the section has a secret key at any depth. A scalar given for such a section may be a misplaced
+     * secret.
+     */
     boolean hasSecretsBelow(String path) {
         return aboveSecrets.contains(path);
     }
@@ -100,7 +103,10 @@ public final class Schema {
         return Optional.empty();
     }
 
-    /** Suggests a known path for a mistyped one: a similar name in the same section, or the same name in another section. */
+    /**
+     * Suggests a known path for a mistyped one: a similar name in the same section, or the same name in another
+     * section.
+     */
     Optional<String> nearest(String path) {
         int dot = path.lastIndexOf('.');
         String parent = dot < 0 ? "" : path.substring(0, dot + 1);

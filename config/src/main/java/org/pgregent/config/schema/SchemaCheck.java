@@ -64,7 +64,10 @@ public final class SchemaCheck {
                 .toList();
     }
 
-    /** Reports an unsupported synchronous_cross_site. At startup it is a hint: an existing cluster ignores bootstrap.dcs. */
+    /**
+     * Reports an unsupported synchronous_cross_site. At startup it is a hint: an existing cluster ignores
+     * bootstrap.dcs.
+     */
     public static Optional<Problem> crossSite(Document document) {
         DynamicConfig bootstrap = new DynamicConfig(new DynamicConfig(document.values()).section("bootstrap"));
         return CrossSite.unsupportedIn(new DynamicConfig(bootstrap.section("dcs")))
@@ -188,7 +191,9 @@ public final class SchemaCheck {
                         : hasMin ? " of at least " + key.min() : hasMax ? " of at most " + key.max() : "";
     }
 
-    /** Records an invalid value. In the dynamic configuration it is only a warning, because the default is used instead. */
+    /**
+     * Records an invalid value. In the dynamic configuration it is only a warning, because the default is used instead.
+     */
     private void reportInvalid(String path, Object value, String reason, String remedy) {
         Problem.Severity severity = isDynamic(path) || WITH_DEFAULT.contains(path) ? HINT : ERROR;
         problems.add(Problem.of(severity, path, value, reason, remedy));

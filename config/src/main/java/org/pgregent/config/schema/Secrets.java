@@ -6,7 +6,10 @@ import java.util.Map;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
-/** Masks secrets in output. They are recognized by the schema, by the key name, and by patterns inside commands and URLs. */
+/**
+ * Masks secrets in output. They are recognized by the schema, by the key name, and by patterns inside commands and
+ * URLs.
+ */
 public final class Secrets {
 
     static final String HIDDEN = "(hidden)";
@@ -14,8 +17,8 @@ public final class Secrets {
     private static final Pattern NAME =
             Pattern.compile("(?i).*(passw|passphrase|secret|token|credential|authorization|auth_data).*");
     private static final Pattern IN_URL = Pattern.compile("(://[^/@:\\s]*):[^@\\s]*@");
-    private static final Pattern ASSIGNED = Pattern.compile(
-            "(?i)(\\b[\\w-]*(?:passw|passphrase|secret|token|credential)[\\w-]*\\s*[=:]\\s*)(?:'[^']*'|\"[^\"]*\"|[^\\s,;]+)");
+    private static final Pattern ASSIGNED = Pattern.compile("(?i)(\\b[\\w-]*(?:passw|passphrase|secret|token"
+            + "|credential)[\\w-]*\\s*[=:]\\s*)(?:'[^']*'|\"[^\"]*\"|[^\\s,;]+)");
 
     private Secrets() {}
 

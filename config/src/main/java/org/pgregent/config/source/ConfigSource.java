@@ -21,7 +21,10 @@ public final class ConfigSource {
 
     private ConfigSource() {}
 
-    /** Like {@link #read}, but fails if the file is missing. A reload must not fall back to the environment variables alone. */
+    /**
+     * Like {@link #read}, but fails if the file is missing. A reload must not fall back to the environment variables
+     * alone.
+     */
     public static Document readExisting(Path source, Map<String, String> environment) throws ConfigException {
         if (!Files.exists(source)) {
             throw new ConfigException("the configuration " + source
@@ -70,8 +73,8 @@ public final class ConfigSource {
                         ? path + " contains no configuration: see 'regent --help' for an example"
                         : "the configuration " + path + " does not exist, and no PATRONI_* variable is set:"
                                 + " correct the path")
-                .orElse(
-                        "no configuration file was given, and no PATRONI_* variable is set: specify a file, see 'regent --help'");
+                .orElse("no configuration file was given, and no PATRONI_* variable is set:"
+                        + " specify a file, see 'regent --help'");
     }
 
     public static List<Path> files(Path source) throws ConfigException {

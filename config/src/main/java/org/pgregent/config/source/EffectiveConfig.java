@@ -73,7 +73,10 @@ public final class EffectiveConfig {
         return text(all);
     }
 
-    /** Renders the dynamic configuration without its {@code postgresql} section, which is shown with the local configuration. */
+    /**
+     * Renders the dynamic configuration without its {@code postgresql} section, which is shown with the local
+     * configuration.
+     */
     public static String dynamic(Document document) {
         Document all = Document.EMPTY;
         for (Key key : Schema.dynamic().keys()) {

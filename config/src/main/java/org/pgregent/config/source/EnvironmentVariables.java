@@ -12,7 +12,10 @@ import org.pgregent.config.schema.Problem;
 import org.pgregent.config.schema.Schema;
 import org.pgregent.core.model.Conversions;
 
-/** Reads the {@code PATRONI_*} environment variables and converts each to the type of its key. Empty variables count as unset. */
+/**
+ * Reads the {@code PATRONI_*} environment variables and converts each to the type of its key. Empty variables count as
+ * unset.
+ */
 public final class EnvironmentVariables {
 
     public static final String PREFIX = "PATRONI_";
@@ -20,7 +23,10 @@ public final class EnvironmentVariables {
     /** The variable that holds the whole configuration as YAML. If it is used, all other variables are ignored. */
     public static final String CONFIGURATION = PREFIX + "CONFIGURATION";
 
-    /** These keys apply only if their DCS section exists. Credentials in the environment must not select a DCS by themselves. */
+    /**
+     * These keys apply only if their DCS section exists. Credentials in the environment must not select a DCS by
+     * themselves.
+     */
     private static final Set<String> NEED_EXISTING_SECTION =
             Set.of("etcd.username", "etcd.password", "etcd3.username", "etcd3.password");
 
@@ -58,7 +64,9 @@ public final class EnvironmentVariables {
         return document;
     }
 
-    /** Converts the text to the key's type. If that fails, the value stays a string, and the schema check reports it. */
+    /**
+     * Converts the text to the key's type. If that fails, the value stays a string, and the schema check reports it.
+     */
     private static Object value(Key key, String text) {
         return switch (key.kind()) {
             case FLAG -> Conversions.bool(text).<Object>map(flag -> flag).orElse(text);

@@ -6,7 +6,10 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.config.schema.Document;
 
-/** Converts configuration layouts of old Patroni versions to the current layout. Values in the current layout take precedence. */
+/**
+ * Converts configuration layouts of old Patroni versions to the current layout. Values in the current layout take
+ * precedence.
+ */
 public final class LegacyLayouts {
 
     private static final List<String> AUTHENTICATION = List.of("postgresql", "authentication");

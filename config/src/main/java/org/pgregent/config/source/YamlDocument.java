@@ -23,7 +23,10 @@ public final class YamlDocument {
     private static final Factory YAML = new Factory();
     private static final String MERGE = "<<";
 
-    /** Limits alias expansion: nested aliases could turn a few lines into billions of values. Real configurations are far smaller. */
+    /**
+     * Limits alias expansion: nested aliases could turn a few lines into billions of values. Real configurations are
+     * far smaller.
+     */
     private static final int MAX_VALUES = 100_000;
 
     /** Limits the nesting depth, because the document is processed recursively on threads with small stacks. */
@@ -120,8 +123,8 @@ public final class YamlDocument {
             String name = parser.getText();
             Anchored anchored = anchors.get(name);
             if (anchored == null) {
-                throw malformed(
-                        "an alias refers to an undefined anchor; define the anchor first, or quote a value that begins with *");
+                throw malformed("an alias refers to an undefined anchor;"
+                        + " define the anchor first, or quote a value that begins with *");
             }
             count(anchored.values());
             return anchored.value();

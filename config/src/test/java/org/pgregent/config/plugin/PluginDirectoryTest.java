@@ -145,7 +145,8 @@ class PluginDirectoryTest {
         Path library = new JarMaker()
                 .source(
                         "picocli.CommandLine",
-                        "package picocli; public class CommandLine { public static String whose() { return \"its own\"; } }")
+                        "package picocli; public class CommandLine { public"
+                                + " static String whose() { return \"its own\"; } }")
                 .writeTo(subdirectory.resolve("picocli-0.0.1.jar"));
         provider("\"guest\"", "picocli.CommandLine.whose()")
                 .against(library)

@@ -65,7 +65,8 @@ class SchemaCheckTest {
                                 "raft", Map.of("min_timeout", "soon"),
                                 "restapi", Map.of("request_queue_size", 5000, "http_extra_headers", "x"))))
                 .containsExactlyInAnyOrder(
-                        "log.level 'LOUD' is not one of DEBUG, INFO, WARN, WARNING, ERROR, FATAL, CRITICAL: use one of these values",
+                        "log.level 'LOUD' is not one of DEBUG, INFO, WARN,"
+                                + " WARNING, ERROR, FATAL, CRITICAL: use one of these values",
                         "log.file_num '-1' is not an integer of at least 0: use a numeric value",
                         "ctl.insecure 'perhaps' is not a boolean: use true or false",
                         "tags '[a]' is not a dictionary: put its keys on indented lines below it",

@@ -57,7 +57,8 @@ final class ConsulConfigCheck {
             }
             if (leavesWhenStopped(answer.body())) {
                 LOG.warn(
-                        "The Consul agent at {} leaves the Consul cluster when it is stopped, which invalidates this node's"
+                        "The Consul agent at {} leaves the Consul cluster"
+                                + " when it is stopped, which invalidates this node's"
                                 + " lease immediately; set {} in its configuration",
                         settings.address(),
                         STAYS);

@@ -26,7 +26,8 @@ record ErrorClassifier(ConsulSettings settings) {
         String message = "Consul at " + settings.address() + " returned HTTP " + status + ": " + text;
         if (status == 403 || status == 401 || deniesPermission(text)) {
             return new DcsRefusedException(message + "; check " + settings.section()
-                    + ".token: it needs write access to the cluster's key_prefix, to the session of the Consul node, and"
+                    + ".token: it needs write access to the cluster's key_prefix,"
+                    + " to the session of the Consul node, and"
                     + " to the service if register_service is enabled");
         }
         if (status == 500 && text.contains("No path to datacenter")) {

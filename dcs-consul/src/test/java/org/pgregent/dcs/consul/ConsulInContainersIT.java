@@ -40,7 +40,8 @@ class ConsulInContainersIT extends DcsContract {
                         "-bootstrap-expect=1",
                         "-client=0.0.0.0",
                         "-data-dir=/var/lib/consul",
-                        "-hcl=session_ttl_min = \"1s\" performance { raft_multiplier = 1 } disable_update_check = true");
+                        "-hcl=session_ttl_min = \"1s\" performance {"
+                                + " raft_multiplier = 1 } disable_update_check = true");
         consul.start();
         try {
             InContainer fixture = new InContainer(consul, new TcpProxy(consul.getMappedPort(PORT)), directory);

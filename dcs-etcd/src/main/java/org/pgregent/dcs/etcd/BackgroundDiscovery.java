@@ -120,8 +120,10 @@ final class BackgroundDiscovery {
         LOG.info("The DCS configured in section {} runs etcd {}", settings.section(), version);
         if (hasLeaseRevocationBug(major, minor, patch)) {
             LOG.warn(
-                    "Version {} of etcd has a known bug (etcd #15247): an etcd leader whose disk or CPU stalls for longer than ttl"
-                            + " may revoke leases that were renewed with its successor; upgrade to 3.4.31, 3.5.13, 3.6.0 or"
+                    "Version {} of etcd has a known bug (etcd #15247):"
+                            + " an etcd leader whose disk or CPU stalls for longer than ttl"
+                            + " may revoke leases that were renewed with its successor;"
+                            + " upgrade to 3.4.31, 3.5.13, 3.6.0 or"
                             + " later",
                     version);
         }

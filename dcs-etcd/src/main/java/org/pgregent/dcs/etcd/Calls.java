@@ -246,7 +246,8 @@ final class Calls {
             try {
                 if (answersOk(server, "/v2/machines")) {
                     return Optional.of(new DcsRefusedException(where
-                            + " serves only etcd's v2 API; upgrade etcd to 3.4 or later (the cluster's keys are recreated"
+                            + " serves only etcd's v2 API;"
+                            + " upgrade etcd to 3.4 or later (the cluster's keys are recreated"
                             + " automatically), or configure servers that run such a version"));
                 }
                 if (server.tls() && answersOk(new Endpoint(server.host(), server.port(), false), "/version")) {

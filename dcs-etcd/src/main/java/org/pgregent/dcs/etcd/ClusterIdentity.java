@@ -24,8 +24,9 @@ final class ClusterIdentity {
     }
 
     /**
-     * Whether a server with this cluster ID may be used. Zero stands for an unknown ID. The cluster counts as rebuilt if a
-     * server that belonged to it has a new ID, if most servers have that ID, or if it has been silent for two minutes.
+     * Whether a server with this cluster ID may be used. Zero stands for an unknown ID. The cluster counts as rebuilt
+     * if a server that belonged to it has a new ID, if most servers have that ID, or if it has been silent for two
+     * minutes.
      */
     synchronized boolean admits(Endpoint server, long id, int servers, long nanos) {
         if (id == 0) {

@@ -36,7 +36,9 @@ record Endpoint(String host, int port, boolean tls) {
         return parse(uri.getHost() == null ? authority : authority.replaceFirst(".*@", ""), DEFAULT_PORT, tls);
     }
 
-    /** Whether gRPC and the JDK's HTTP client reject the host name. Docker Compose generates such names, like etcd_1. */
+    /**
+     * Whether gRPC and the JDK's HTTP client reject the host name. Docker Compose generates such names, like etcd_1.
+     */
     boolean needsAddress() {
         return host.contains("_");
     }

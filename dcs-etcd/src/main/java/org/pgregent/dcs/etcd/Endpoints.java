@@ -92,9 +92,9 @@ final class Endpoints {
     }
 
     /**
-     * Returns the server's last known IP address if gRPC rejects its name, or if the previous DNS lookup failed or hangs,
-     * so that reconnecting works during a DNS outage. Otherwise returns {@code server}. Starts the next lookup in the
-     * background.
+     * Returns the server's last known IP address if gRPC rejects its name, or if the previous DNS lookup failed or
+     * hangs, so that reconnecting works during a DNS outage. Otherwise returns {@code server}. Starts the next lookup
+     * in the background.
      */
     synchronized Endpoint withDnsFallback(Endpoint server) {
         String name = server.host();

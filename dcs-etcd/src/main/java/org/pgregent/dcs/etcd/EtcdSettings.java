@@ -211,7 +211,8 @@ record EtcdSettings(
             if (!used) {
                 if (cacert.isPresent() || cert.isPresent()) {
                     LOG.warn(
-                            "Connections to etcd are not encrypted although section {} has TLS files; set protocol to https",
+                            "Connections to etcd are not encrypted although section {} has TLS files;"
+                                    + " set protocol to https",
                             section);
                 }
                 return new Tls(section, Optional.empty(), Optional.empty(), Optional.empty());

@@ -42,13 +42,15 @@ final class Failures {
             return refused(
                     failure,
                     section + ".username is " + user
-                            + ", and etcd rejected the credentials; set username and password to those of an etcd user");
+                            + ", and etcd rejected the credentials;"
+                            + " set username and password to those of an etcd user");
         }
         if (hasMessage(failure, "user name is empty")) {
             return refused(
                     failure,
                     section
-                            + ".username is missing, but etcd requires authentication; set username and password of a user who may"
+                            + ".username is missing, but etcd requires authentication;"
+                            + " set username and password of a user who may"
                             + " read and write the cluster's keys");
         }
         if (hasMessage(failure, "permission denied")) {
@@ -61,7 +63,8 @@ final class Failures {
             return refused(
                     failure,
                     operation
-                            + ": the request is too large for etcd; raise --max-request-bytes on the servers, or reduce the value's size");
+                            + ": the request is too large for etcd;"
+                            + " raise --max-request-bytes on the servers, or reduce the value's size");
         }
         if (failure.status().getCode() == Status.Code.UNIMPLEMENTED) {
             return refused(
@@ -73,7 +76,8 @@ final class Failures {
         if (hasMessage(failure, "database space exceeded")) {
             return Optional.of(new DcsUnavailableException(
                     operation
-                            + ": etcd's database is full; compact and defragment it, then disarm the alarm (etcdctl alarm"
+                            + ": etcd's database is full;"
+                            + " compact and defragment it, then disarm the alarm (etcdctl alarm"
                             + " disarm)",
                     failure));
         }
@@ -100,13 +104,15 @@ final class Failures {
             return refusedTls(
                     ssl,
                     where
-                            + " has a certificate for another name; use a host name from the certificate, or reissue it for this host");
+                            + " has a certificate for another name;"
+                            + " use a host name from the certificate, or reissue it for this host");
         }
         if (find(ssl, CertificateExpiredException.class) != null || all.contains("validity check failed")) {
             return refusedTls(
                     ssl,
                     where
-                            + " has a certificate that has expired or is not yet valid; renew it, or correct the system clock");
+                            + " has a certificate that has expired or is not yet valid;"
+                            + " renew it, or correct the system clock");
         }
         if (all.contains("keyusage does not allow")) {
             return refusedTls(ssl, where + " has a certificate whose keyUsage lacks digitalSignature; reissue it");

@@ -17,7 +17,8 @@ import org.pgregent.dcs.spi.Lease;
  * expire early only through clock drift. {@link Lease#slack} allows 500 ppm each for our clock and the server's.
  *
  * <p>Renewals bypass Raft, so an etcd leader that was replaced while frozen may confirm renewals that its successor
- * never sees. So a renewal is trusted only if a linearizable read after it shows the same Raft term. "Lease not found" is trusted only if the reads before and after it show the same term. See {@code docs/adr/0007-etcd.md}.
+ * never sees. So a renewal is trusted only if a linearizable read after it shows the same Raft term. "Lease not found"
+ * is trusted only if the reads before and after it show the same term. See {@code docs/adr/0007-etcd.md}.
  */
 final class Leases {
 

@@ -43,7 +43,10 @@ final class Tls {
         return cacert.isPresent() || cert.isPresent() || key.isPresent();
     }
 
-    /** All connections share one instance, which keeps the last valid files, so that a failed renewal prevents no reconnect. */
+    /**
+     * All connections share one instance, which keeps the last valid files, so that a failed renewal prevents no
+     * reconnect.
+     */
     synchronized ReloadingTls read() throws DcsRefusedException {
         try {
             if (loaded.isEmpty()) {

@@ -22,7 +22,9 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.FreePorts;
 
-/** Tests the {@code etcd} section against a server that also holds v2 keys, as Patroni writes them with that section. */
+/**
+ * Tests the {@code etcd} section against a server that also holds v2 keys, as Patroni writes them with that section.
+ */
 @Tag("ci")
 class V2KeysIT {
 

@@ -50,7 +50,8 @@ record ApiAccess(URI server, SSLContext tls, Token token, boolean inPod) {
         } catch (IOException | IllegalArgumentException e) {
             throw new DcsRefusedException(
                     "kubernetes: no access to the API server: " + e.getMessage()
-                            + "; in a pod set automountServiceAccountToken: true, elsewhere specify a valid file in KUBECONFIG or kubernetes.kubeconfig",
+                            + "; in a pod set automountServiceAccountToken:"
+                            + " true, elsewhere specify a valid file in KUBECONFIG or kubernetes.kubeconfig",
                     e);
         }
     }

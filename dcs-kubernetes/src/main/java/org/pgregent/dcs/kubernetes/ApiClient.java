@@ -163,7 +163,8 @@ final class ApiClient {
         Answer answer = sendOnce("GET", "/api/v1/namespaces/default/endpoints/kubernetes", "", deadline);
         if (answer.status() == 403 && servers.size() == 1) {
             LOG.warn(
-                    "kubernetes.bypass_api_service is ignored: {}; allow the service account to get the Endpoints 'kubernetes' in the namespace 'default'",
+                    "kubernetes.bypass_api_service is ignored: {}; allow the service"
+                            + " account to get the Endpoints 'kubernetes' in the namespace 'default'",
                     answer);
             bypassing = false;
         }

@@ -23,7 +23,8 @@ class LeaderKeyMapping extends KeyMapping {
     static final String HOLDER = "leader";
 
     /**
-     * A backup annotation with renewTime and the leader's name. If an operator removes the {@code leader} annotation, the leader key is read from the backup until its lease expires: the primary may accept writes until then.
+     * A backup annotation with renewTime and the leader's name. If an operator removes the {@code leader} annotation,
+     * the leader key is read from the backup until its lease expires: the primary may accept writes until then.
      */
     private static final String HOLDER_BACKUP = "pgregent.org/holder";
 

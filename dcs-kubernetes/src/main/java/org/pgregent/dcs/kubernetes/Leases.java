@@ -34,7 +34,8 @@ final class Leases {
     private final ReentrantLock lock = new ReentrantLock();
 
     /**
-     * The keys that were deleted while attached to our lease, with the time when a renewal noticed. {@link #renew} throws until the caller has read the DCS again after that time, so that the caller cannot overlook the lost key.
+     * The keys that were deleted while attached to our lease, with the time when a renewal noticed. {@link #renew}
+     * throws until the caller has read the DCS again after that time, so that the caller cannot overlook the lost key.
      */
     private final Map<String, Long> unseenLosses = new ConcurrentHashMap<>();
 

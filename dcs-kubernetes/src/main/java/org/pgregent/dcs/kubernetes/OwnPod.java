@@ -103,7 +103,8 @@ final class OwnPod {
             return Files.readString(file);
         } catch (IOException e) {
             LOG.warn(
-                    "Cannot read or write {} ({}); a new pod on this volume will have to wait until this pod's lease expires",
+                    "Cannot read or write {} ({});"
+                            + " a new pod on this volume will have to wait until this pod's lease expires",
                     file,
                     e.toString());
             return Stamp.random();

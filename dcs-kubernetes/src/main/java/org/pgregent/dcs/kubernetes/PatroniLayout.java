@@ -20,8 +20,9 @@ final class PatroniLayout implements Layout {
 
     private static final String MEMBERS = "/members/";
     private static final String OPTIME = "optime";
-    private static final Pattern KEY = Pattern.compile(
-            "(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover|regent_drain|regent_removed|regent_generation)|(.*)/members/[^/]+");
+    private static final Pattern KEY =
+            Pattern.compile("(.*)/(?:leader|status|failsafe|config|initialize|history|sync|failover"
+                    + "|regent_drain|regent_removed|regent_generation)|(.*)/members/[^/]+");
 
     private final KubernetesSettings settings;
     private final OwnPod pod;
@@ -174,7 +175,10 @@ final class PatroniLayout implements Layout {
     }
 
     /**
-     * Returns whether this write publishes the final LSN of a demoted leader. If so, the same write also removes the leader's address from the Endpoints. Otherwise the following release of the leader key would cause a second kube-proxy update, and after two updates kube-proxy waits a second before it routes to the new leader. If this node remains the leader after all, its next lease renewal restores the address.
+     * Returns whether this write publishes the final LSN of a demoted leader. If so, the same write also removes the
+     * leader's address from the Endpoints. Otherwise the following release of the leader key would cause a second
+     * kube-proxy update, and after two updates kube-proxy waits a second before it routes to the new leader. If this
+     * node remains the leader after all, its next lease renewal restores the address.
      */
     private boolean publishesFinalLsn(Edit edit) {
         Map<String, String> before = edit.before().annotations();

@@ -29,7 +29,8 @@ record Stamp(String version, Optional<Term> term) {
         static final Origin UNKNOWN = new Origin("", "", "");
 
         /**
-         * Returns whether this agent may take over a key from the agent {@code former}. It may if that agent is unknown, or had the same pod UID or state directory, which proves it has exited. An equal pod name is not
+         * Returns whether this agent may take over a key from the agent {@code former}. It may if that agent is
+         * unknown, or had the same pod UID or state directory, which proves it has exited. An equal pod name is not
          * enough, because the agent in a replaced pod may still be running.
          */
         boolean mayTakeOver(Origin former) {

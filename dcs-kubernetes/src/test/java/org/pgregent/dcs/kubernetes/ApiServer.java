@@ -158,7 +158,8 @@ public final class ApiServer implements AutoCloseable {
         call(
                 "POST",
                 rbac + "rolebindings",
-                "{'metadata':{'name':'%s'},'roleRef':{'kind':'Role','name':'%s'},'subjects':[{'kind':'User','name':'agent'}]}"
+                ("{'metadata':{'name':'%s'},'roleRef':{'kind':'Role'"
+                                + ",'name':'%s'},'subjects':[{'kind':'User','name':'agent'}]}")
                         .formatted(name, name));
     }
 
@@ -202,7 +203,8 @@ public final class ApiServer implements AutoCloseable {
         call(
                 "POST",
                 "pods",
-                "{'metadata':{'name':'%s','labels':%s},'spec':{'nodeName':'node1','containers':[{'name':'postgres','image':'none'}]}}"
+                ("{'metadata':{'name':'%s','labels':%s},'spec':{'nodeName':'node1'"
+                                + ",'containers':[{'name':'postgres','image':'none'}]}}")
                         .formatted(name, ApiClient.JSON.writeValueAsString(labels)));
         call("PATCH", "pods/" + name + "/status", "{'status':{'podIP':'%s'}}".formatted(ip));
     }

@@ -169,7 +169,8 @@ class KubernetesLayoutIT extends KubernetesFaults {
         server.call(
                 "PATCH",
                 "pods/" + name1 + "/status",
-                "{'status':{'containerStatuses':[{'name':'postgres','lastState':{'terminated':{'exitCode':%d,'message':'%s'}}}]}}"
+                ("{'status':{'containerStatuses':[{'name':'postgres'"
+                                + ",'lastState':{'terminated':{'exitCode':%d,'message':'%s'}}}]}}")
                         .formatted(code, message));
     }
 

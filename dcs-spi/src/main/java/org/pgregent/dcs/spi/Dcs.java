@@ -36,10 +36,11 @@ public interface Dcs extends AutoCloseable {
      *
      * <p>If a lease is given, the key is attached to it, in place of any previous lease, and is deleted when the lease
      * expires or is revoked. If that has already happened, nothing is written and the result is
-     * {@link WriteResult.LeaseGone} (a conflict is also allowed if the precondition fails too). Without a lease, the key is
-     * detached from any previous lease and remains until it is deleted.
+     * {@link WriteResult.LeaseGone} (a conflict is also allowed if the precondition fails too). Without a lease, the
+     * key is detached from any previous lease and remains until it is deleted.
      *
-     * @throws DcsRefusedException if the value exceeds the size limit that every implementation must have; nothing is written
+     * @throws DcsRefusedException if the value exceeds the size limit that every implementation must have; nothing is
+     *     written
      */
     WriteResult put(String key, byte[] value, Expect expect, Optional<Lease> lease, Duration timeout)
             throws DcsException;
@@ -82,8 +83,8 @@ public interface Dcs extends AutoCloseable {
     record Renewal(boolean renewed, Optional<DcsSnapshot> keys) {}
 
     /**
-     * Renews the lease for a caller that is going to read the prefix next. Override this method only if a renewal has to
-     * be confirmed by a read anyway: that read can return the keys, which saves the caller a request.
+     * Renews the lease for a caller that is going to read the prefix next. Override this method only if a renewal has
+     * to be confirmed by a read anyway: that read can return the keys, which saves the caller a request.
      */
     default Renewal renewAndRead(Lease lease, String prefix, Duration timeout) throws DcsException {
         return new Renewal(renew(lease, timeout), Optional.empty());
@@ -134,8 +135,8 @@ public interface Dcs extends AutoCloseable {
     }
 
     /**
-     * Probes the servers of the DCS, so that {@code regentctl health} can report those that are down. No decision depends
-     * on the result. It is empty if the implementation does not know the servers.
+     * Probes the servers of the DCS, so that {@code regentctl health} can report those that are down. No decision
+     * depends on the result. It is empty if the implementation does not know the servers.
      */
     default List<Server> servers(Duration timeout) {
         return List.of();

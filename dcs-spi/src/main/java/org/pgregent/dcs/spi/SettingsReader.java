@@ -109,7 +109,9 @@ public final class SettingsReader {
         }
     }
 
-    /** Returns the items of a YAML list, or else of the comma-separated {@link #text}, trimmed and without empty ones. */
+    /**
+     * Returns the items of a YAML list, or else of the comma-separated {@link #text}, trimmed and without empty ones.
+     */
     public List<String> list(String key) {
         Stream<?> items = values.get(key) instanceof List<?> list
                 ? list.stream()

@@ -114,7 +114,9 @@ public final class TcpProxy implements AutoCloseable {
         }
     }
 
-    /** A process that another thread is just starting has a copy of the closed listener until it executes its program. */
+    /**
+     * A process that another thread is just starting has a copy of the closed listener until it executes its program.
+     */
     private Socket reserve() throws IOException, InterruptedException {
         for (int attempt = 1; ; attempt++) {
             Socket socket = new Socket(Proxy.NO_PROXY);

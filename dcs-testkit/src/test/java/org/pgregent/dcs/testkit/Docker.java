@@ -15,9 +15,9 @@ import org.testcontainers.utility.DockerImageName;
 import org.testcontainers.utility.ResourceReaper;
 
 /**
- * Prepares Docker for tests by running {@code bin/dev/test-containers}, which installs missing tools and builds the images
- * locally. If the script had to start Docker, it stops Docker when this JVM exits. If Docker is unavailable, the tests
- * fail and the script prints the reason.
+ * Prepares Docker for tests by running {@code bin/dev/test-containers}, which installs missing tools and builds the
+ * images locally. If the script had to start Docker, it stops Docker when this JVM exits. If Docker is unavailable, the
+ * tests fail and the script prints the reason.
  */
 public final class Docker {
 
@@ -97,7 +97,8 @@ public final class Docker {
             AtomicReference.class.getMethod("set", Object.class).invoke(gateway.get(null), Optional.empty());
         } catch (ReflectiveOperationException e) {
             throw new IOException(
-                    "could not clear the default gateway by reflection; adapt this method to the Testcontainers version in use",
+                    "could not clear the default gateway by reflection;"
+                            + " adapt this method to the Testcontainers version in use",
                     e);
         }
     }

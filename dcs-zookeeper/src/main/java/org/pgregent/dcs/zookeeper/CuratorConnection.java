@@ -135,7 +135,11 @@ final class CuratorConnection implements OrderedHosts.Client {
     }
 
     /**
-     * Returns whether the server really expired the session. The client library also reports an expiry on its own, after 4/3 of the ttl without a response. Only a real expiry sets the handle's session timeout to 0. But that timeout is also 0 before the first connection. In that case an expiry counts as real only within the first ttl, when the library cannot have reported one yet. The method is synchronized because an expiry may be reported while {@link #handle} is still creating the handle.
+     * Returns whether the server really expired the session. The client library also reports an expiry on its own,
+     * after 4/3 of the ttl without a response. Only a real expiry sets the handle's session timeout to 0. But that
+     * timeout is also 0 before the first connection. In that case an expiry counts as real only within the first ttl,
+     * when the library cannot have reported one yet. The method is synchronized because an expiry may be reported while
+     * {@link #handle} is still creating the handle.
      */
     synchronized boolean isExpiredByServer() {
         return handle.getState() != ZooKeeper.States.CLOSED

@@ -44,7 +44,11 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * Returns an inflated server count to shorten the connect timeout, which ZooKeeper's client computes as ttl divided by this count. With a count of three, connecting to a powered-off host would take a third of the ttl, and a healthy primary could lose its lease. With a count of six, an attempt takes half of the default {@code retry_timeout}, so there is time to try a second server. A single server gets longer attempts, but not the whole ttl, because one that is starting can accept a connection and never answer it.
+     * Returns an inflated server count to shorten the connect timeout, which ZooKeeper's client computes as ttl divided
+     * by this count. With a count of three, connecting to a powered-off host would take a third of the ttl, and a
+     * healthy primary could lose its lease. With a count of six, an attempt takes half of the default {@code
+     * retry_timeout}, so there is time to try a second server. A single server gets longer attempts, but not the whole
+     * ttl, because one that is starting can accept a connection and never answer it.
      */
     @Override
     public int size() {

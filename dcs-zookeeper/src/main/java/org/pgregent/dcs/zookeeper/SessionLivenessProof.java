@@ -6,8 +6,10 @@ import java.util.OptionalLong;
 /**
  * Tracks heartbeats to prove that the ZooKeeper leader has recently reset this session's expiry timer.
  *
- * <p>A committed write alone does not prove that, because followers report session activity to the leader only every half {@code tickTime}. But if heartbeats were less than {@link #maxGap} apart for at least {@link #forwardDelay}, the leader reset the timer at most {@link #slack} ago. If a write then commits, the session will live for at least its timeout minus the slack, counted from when the write was sent. See
- * {@code docs/adr/0003-zookeeper-lease.md}.
+ * <p>A committed write alone does not prove that, because followers report session activity to the leader only every
+ * half {@code tickTime}. But if heartbeats were less than {@link #maxGap} apart for at least {@link #forwardDelay}, the
+ * leader reset the timer at most {@link #slack} ago. If a write then commits, the session will live for at least its
+ * timeout minus the slack, counted from when the write was sent. See {@code docs/adr/0003-zookeeper-lease.md}.
  */
 final class SessionLivenessProof {
 

@@ -82,7 +82,8 @@ final class Sessions {
     }
 
     /**
-     * Returns whether the session was resumed from the previous agent process and is not yet granted as a lease. It is granted even if its ttl is not the requested one, because the leader key may still be attached to it.
+     * Returns whether the session was resumed from the previous agent process and is not yet granted as a lease. It is
+     * granted even if its ttl is not the requested one, because the leader key may still be attached to it.
      */
     synchronized boolean isInherited(Session session) {
         return inheritedSessionId.equals(Optional.of(session.name()));

@@ -215,7 +215,10 @@ public final class Agent implements AutoCloseable {
         ports.waker().run();
     }
 
-    /** Adds a field to the member key on which no decision depends, unless its value is empty. Only the HA loop's thread may call this. */
+    /**
+     * Adds a field to the member key on which no decision depends, unless its value is empty. Only the HA loop's thread
+     * may call this.
+     */
     public void announce(String field, Map<String, ?> value) {
         announced.compute(field, (same, old) -> value.isEmpty() ? null : value);
     }
@@ -229,7 +232,10 @@ public final class Agent implements AutoCloseable {
         return executor.exitStatus().map(ActionExecutor.ExitStatus::message);
     }
 
-    /** Runs one HA cycle, if one is needed, and returns the delay until the next. DCS and PostgreSQL failures are not thrown. */
+    /**
+     * Runs one HA cycle, if one is needed, and returns the delay until the next. DCS and PostgreSQL failures are not
+     * thrown.
+     */
     public Duration step() {
         return idle.sleep(ports.clock(), this::readNode).orElseGet(this::runCycle);
     }
@@ -475,8 +481,8 @@ public final class Agent implements AutoCloseable {
     }
 
     /**
-     * Stops the guard when the agent exits, unless PostgreSQL may be writable. In maintenance mode a primary keeps running,
-     * but a promotion must not complete without an agent, because the operator does not know of that primary.
+     * Stops the guard when the agent exits, unless PostgreSQL may be writable. In maintenance mode a primary keeps
+     * running, but a promotion must not complete without an agent, because the operator does not know of that primary.
      */
     private void prepareExit() {
         LOG.info("{}", executor.exitStatus().orElseThrow().message());

@@ -56,7 +56,8 @@ final class ConfigWarnings {
                 .filter(connections -> connections > limit)
                 .map(connections ->
                         ("max_connections is %d, but with ttl %d s a busy primary with more than %d connections"
-                                        + " may still commit after its lease has expired. Lower max_connections, or raise ttl;"
+                                        + " may still commit after its lease has expired."
+                                        + " Lower max_connections, or raise ttl;"
                                         + " see docs/fencing.md.")
                                 .formatted(connections, settings.ttl().toSeconds(), limit));
     }
@@ -66,7 +67,8 @@ final class ConfigWarnings {
                 ? Optional.empty()
                 : Optional.of(
                         ("loop_wait %d s + retry_timeout %d s + %.1f s to stop PostgreSQL do not fit into the lease of"
-                                        + " %.1f s; HA cycles will be at most %.1f s apart. Raise ttl, or lower loop_wait or retry_timeout.")
+                                        + " %.1f s; HA cycles will be at most %.1f s apart."
+                                        + " Raise ttl, or lower loop_wait or retry_timeout.")
                                 .formatted(
                                         settings.loopWait().toSeconds(),
                                         settings.retryTimeout().toSeconds(),

@@ -49,7 +49,8 @@ final class EvidenceKeeper {
         boolean behind = dcs.isBehind(valid.floors());
         if (behind && !outdated) {
             LOG.warn(
-                    "The DCS has returned to an earlier state: it has the primary at {}, but this node has seen it at {}."
+                    "The DCS has returned to an earlier state:"
+                            + " it has the primary at {}, but this node has seen it at {}."
                             + " Its /leader and /sync keys are not trusted until a primary has written them again",
                     published.orElseThrow(),
                     evidence.floors().last().orElseThrow().primaryEnd());

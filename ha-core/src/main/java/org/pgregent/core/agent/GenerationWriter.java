@@ -30,7 +30,10 @@ record GenerationWriter(Dcs dcs, ClusterLayout layout) {
                 c);
     }
 
-    /** The floors of all earlier timelines count as accepted losses, which also supersedes those that the nodes have saved. */
+    /**
+     * The floors of all earlier timelines count as accepted losses, which also supersedes those that the nodes have
+     * saved.
+     */
     boolean reset(Action.ResetKeys reset, ActionExecutor.Context c) throws DcsException {
         ClusterView cluster = c.cluster();
         SystemId system = reset.generation().system();
@@ -60,7 +63,10 @@ record GenerationWriter(Dcs dcs, ClusterLayout layout) {
                 && write(reset.next(), c);
     }
 
-    /** Skips a key that has the value already, so that a slow DCS gets further in each HA cycle. /sync is never skipped, because its new version voids delayed writes. */
+    /**
+     * Skips a key that has the value already, so that a slow DCS gets further in each HA cycle. /sync is never skipped,
+     * because its new version voids delayed writes.
+     */
     private <T> boolean put(String key, Optional<Versioned<T>> seen, T value, byte[] content, ActionExecutor.Context c)
             throws DcsException {
         return seen.map(Versioned::value).equals(Optional.of(value)) || replace(key, seen, content, c);

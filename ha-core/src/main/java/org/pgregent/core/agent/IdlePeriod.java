@@ -11,8 +11,9 @@ import org.pgregent.core.model.NodeView;
 import org.pgregent.core.port.Clock;
 
 /**
- * Skips the HA cycles of an idle standby, and with them its DCS requests, until {@link Decision#idleUntilNanos}. The node
- * is still checked every loop_wait, and any change ends the period. No decision is ever made on an old read of the DCS.
+ * Skips the HA cycles of an idle standby, and with them its DCS requests, until {@link Decision#idleUntilNanos}. The
+ * node is still checked every loop_wait, and any change ends the period. No decision is ever made on an old read of the
+ * DCS.
  */
 final class IdlePeriod {
 

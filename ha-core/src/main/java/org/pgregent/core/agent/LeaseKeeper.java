@@ -32,7 +32,8 @@ final class LeaseKeeper {
     private Optional<Lease> abandoned = Optional.empty();
 
     /**
-     * A granted lease that must be renewed once before use. A failed renewal is retried with the same lease: it may be the previous agent's lease and hold the leader key, and requesting another lease could revoke it.
+     * A granted lease that must be renewed once before use. A failed renewal is retried with the same lease: it may be
+     * the previous agent's lease and hold the leader key, and requesting another lease could revoke it.
      */
     private Optional<Lease> unconfirmed = Optional.empty();
 

@@ -12,7 +12,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Records in the state directory which cluster this node belongs to. If the DCS loses its data, only a standby with this record may recreate the cluster's keys. Any other standby may belong to a primary that uses another DCS.
+ * Records in the state directory which cluster this node belongs to. If the DCS loses its data, only a standby with
+ * this record may recreate the cluster's keys. Any other standby may belong to a primary that uses another DCS.
  */
 final class MembershipRecord {
 
@@ -70,7 +71,8 @@ final class MembershipRecord {
         } catch (PostgresException e) {
             if (!failureLogged) {
                 LOG.warn(
-                        "Cannot record this node's cluster membership, so it cannot register the cluster again if the DCS loses its data: {}",
+                        "Cannot record this node's cluster membership,"
+                                + " so it cannot register the cluster again if the DCS loses its data: {}",
                         e.getMessage());
             }
             failureLogged = true;

@@ -55,8 +55,8 @@ final class PeerKeeper {
     }
 
     /**
-     * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake can
-     * take longer than the usual timeout, and each new attempt would begin with another one. The raised timeout
+     * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake
+     * can take longer than the usual timeout, and each new attempt would begin with another one. The raised timeout
      * stays for one ttl in queries of that standby, because an election needs several answers in a row.
      */
     private Duration nextTimeout(List<Peers.Peer> members, ClusterView cluster, Settings settings) {

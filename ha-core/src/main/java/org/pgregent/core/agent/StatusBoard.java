@@ -95,7 +95,9 @@ public final class StatusBoard {
         remembered = Optional.of(cluster);
     }
 
-    /** Returns the last cycle's cluster state or, until a cycle has read the DCS, the state saved by the previous agent. */
+    /**
+     * Returns the last cycle's cluster state or, until a cycle has read the DCS, the state saved by the previous agent.
+     */
     public Optional<ClusterView> cluster() {
         return remembered.or(() -> last.map(Cycle::cluster));
     }

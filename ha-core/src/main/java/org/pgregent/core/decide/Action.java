@@ -229,7 +229,10 @@ public sealed interface Action {
 
     record CheckDivergence(Upstream leader) implements Task {}
 
-    /** Looks for commits that should have survived, in the WAL that the leader lacks. The result is DIVERGED if it finds any. */
+    /**
+     * Looks for commits that should have survived, in the WAL that the leader lacks. The result is DIVERGED if it finds
+     * any.
+     */
     record CheckCommits(Upstream leader, KeptCommits kept) implements Task {}
 
     /** Tests the connection to the given server. The task fails if PostgreSQL does not respond there. */

@@ -20,9 +20,11 @@ import org.pgregent.core.model.Versioned;
  * @param backNanos when the DCS came back after an outage long enough for all leases to have expired
  * @param system the last system identifier seen in the /initialize key
  * @param initialize the version of the /initialize key; empty if it held no system identifier at the last read
- * @param ledWithoutStatus whether a node has become leader since the DCS lost the /status key; if so, all leases from before that data loss have expired
+ * @param ledWithoutStatus whether a node has become leader since the DCS lost the /status key; if so, all leases from
+ *     before that data loss have expired
  * @param seenWithData another member that had data while the /initialize key was missing
- * @param highestTimeline the highest timeline number that has been seen in use or reserved. The DCS forgets it if it loses its data while that timeline's node is down
+ * @param highestTimeline the highest timeline number that has been seen in use or reserved. The DCS forgets it if it
+ *     loses its data while that timeline's node is down
  */
 public record DcsMemory(
         long seenNanos,

@@ -66,8 +66,8 @@ public record Decision(
     }
 
     /**
-     * Returns whether the next HA cycle reuses this one's read of a slow DCS. The members' answers to a query would be too
-     * old after another read.
+     * Returns whether the next HA cycle reuses this one's read of a slow DCS. The members' answers to a query would be
+     * too old after another read.
      *
      * @param reused whether this cycle has reused a read itself
      */

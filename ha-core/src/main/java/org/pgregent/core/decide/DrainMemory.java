@@ -14,7 +14,8 @@ import org.pgregent.core.stop.Phase;
  * leader's agent has died.
  *
  * @param startedNanos when this node, as the leader, began the drain for an operation that is still in progress
- * @param sessionsCooperated whether the last successful listing of the sessions in that operation contained a cooperating one
+ * @param sessionsCooperated whether the last successful listing of the sessions in that operation contained a
+ *     cooperating one
  */
 public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperated, Optional<Seen> seen)
         implements Memory.Part {
@@ -30,8 +31,8 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
     /**
      * The /regent_drain key, with the time when this node first saw it. Once false, {@code holds} stays false.
      *
-     * @param stopped whether the key's leader has been seen to stop PostgreSQL. It may be running again and still refuse
-     *     clients, as in strict mode
+     * @param stopped whether the key's leader has been seen to stop PostgreSQL. It may be running again and still
+     *     refuse clients, as in strict mode
      */
     public record Seen(String version, long sinceNanos, Duration extension, boolean stopped, boolean holds) {}
 

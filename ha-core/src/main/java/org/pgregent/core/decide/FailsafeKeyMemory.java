@@ -5,7 +5,9 @@ import org.pgregent.core.model.FailsafeMap;
 import org.pgregent.core.model.Versioned;
 
 /**
- * Tracks which members the /failsafe key may list; the primary must contact all of them in a DCS outage. A write that timed out can still add members until the key's version changes. A former leader may have left such a write too, so a new primary uses failsafe mode only after it has seen the version change.
+ * Tracks which members the /failsafe key may list; the primary must contact all of them in a DCS outage. A write that
+ * timed out can still add members until the key's version changes. A former leader may have left such a write too, so a
+ * new primary uses failsafe mode only after it has seen the version change.
  *
  * @param version the key's version as last read while this node was leader; an empty string if the key was missing
  * @param settled whether the version has changed since this node became primary

@@ -3,7 +3,9 @@ package org.pgregent.core.decide;
 import java.util.Optional;
 import org.pgregent.core.model.Versioned;
 
-/** The version of the /regent_generation key, and when this node first saw it. Time limits thus need no common clock. */
+/**
+ * The version of the /regent_generation key, and when this node first saw it. Time limits thus need no common clock.
+ */
 public record GenerationMemory(Optional<String> version, long sinceNanos) implements Memory.Part {
     static final GenerationMemory NONE = new GenerationMemory(Optional.empty(), 0);
 

@@ -5,8 +5,8 @@ import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.NodeName;
 
 /**
- * What happens to the guard's deadline at the beginning of an HA cycle. A lease outlives a leader key that an operator has
- * deleted, so a renewal alone does not let PostgreSQL write for longer: the DCS is read first.
+ * What happens to the guard's deadline at the beginning of an HA cycle. A lease outlives a leader key that an operator
+ * has deleted, so a renewal alone does not let PostgreSQL write for longer: the DCS is read first.
  */
 public enum GuardDeadline {
     EXTEND,

@@ -19,7 +19,10 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<PlannedStop
 
     static final HandoverMemory NONE = new HandoverMemory(Optional.empty(), Optional.empty(), Optional.empty());
 
-    /** A request in the /failover key, with the time when this node first saw it and the leader at that time. {@code withoutLeader}: this node had seen before that there was none. */
+    /**
+     * A request in the /failover key, with the time when this node first saw it and the leader at that time. {@code
+     * withoutLeader}: this node had seen before that there was none.
+     */
     public record SeenRequest(String version, long sinceNanos, Optional<NodeName> leader, boolean withoutLeader) {}
 
     HandoverMemory updated(Situation s) {

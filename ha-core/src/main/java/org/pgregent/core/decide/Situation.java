@@ -173,7 +173,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return role().equals(Optional.of(settings.leadersRole()));
     }
 
-    /** Whether the guard must be armed while this node leads. A standby leader accepts no writes and needs no fencing. */
+    /**
+     * Whether the guard must be armed while this node leads. A standby leader accepts no writes and needs no fencing.
+     */
     public boolean needsGuard() {
         return !inStandbyCluster() || node.mayBeWritable();
     }
@@ -329,8 +331,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /**
      * Whether this standby leader is down in order to repair its divergence from the source. It keeps the leader key
-     * until an operator requests a failover: the other members have the same WAL, and each would stop or delete its data in turn. A
-     * former primary is different, because it may be the only node that has diverged.
+     * until an operator requests a failover: the other members have the same WAL, and each would stop or delete its
+     * data in turn. A former primary is different, because it may be the only node that has diverged.
      */
     public boolean repairsAsStandbyLeader() {
         boolean repairing = memory.recovery()
@@ -423,7 +425,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return isFailoverCandidate() && dueRequest().orElseThrow().value().acceptsLoss();
     }
 
-    /** Whether the request was made when there was no leader. The operator has then vouched that the former one is down. */
+    /**
+     * Whether the request was made when there was no leader. The operator has then vouched that the former one is down.
+     */
     public boolean wasRequestedWithoutLeader() {
         return memory.handover()
                 .request()
@@ -455,7 +459,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return plannedStop().filter(stop -> stop.phase() == phase).isPresent();
     }
 
-    /** Returns the state without the planned stop, so that the rules for a leader whose PostgreSQL is down take over. */
+    /**
+     * Returns the state without the planned stop, so that the rules for a leader whose PostgreSQL is down take over.
+     */
     public Memory abandoningStop() {
         return memory.with(memory.handover().cancelled());
     }
@@ -502,8 +508,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Releases the leader key after publishing the shutdown checkpoint. The postmaster may still be sending and archiving
-     * WAL, but writes none.
+     * Releases the leader key after publishing the shutdown checkpoint. The postmaster may still be sending and
+     * archiving WAL, but writes none.
      */
     public Optional<Decision> releaseKeyAfter(Control shutdown, String because, Memory next) {
         return release(
@@ -514,7 +520,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 next);
     }
 
-    /** Every release passes here. Another node may be promoted at once, so PostgreSQL must be unable to accept writes. */
+    /**
+     * Every release passes here. Another node may be promoted at once, so PostgreSQL must be unable to accept writes.
+     */
     private Optional<Decision> release(Action action, boolean shutDown, String because, Memory next) {
         boolean writable = node.isBecomingPrimary() || !shutDown && !systemIdMismatch() && node.mayBeWritable();
         if (!writable) {
@@ -555,7 +563,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return decide(task, because, next, Duration.ofSeconds(1));
     }
 
-    /** Starts a task that can fail. After a failure, it waits until the task may be repeated, which blocks all later rules. */
+    /**
+     * Starts a task that can fail. After a failure, it waits until the task may be repeated, which blocks all later
+     * rules.
+     */
     public Optional<Decision> attempt(Action.Task task, String because) {
         return attempt(task, because, memory);
     }

@@ -31,7 +31,10 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
 
     static final SlotMemory NONE = new SlotMemory(Map.of(), List.of(), List.of(), false);
 
-    /** A slot whose database is missing never appears, and the wait for it must end before the leader's wait for this node. */
+    /**
+     * A slot whose database is missing never appears, and the wait for it must end before the leader's wait for this
+     * node.
+     */
     private static final Duration CREATION_TIME = Duration.ofSeconds(5);
 
     SlotMemory updated(Situation s) {

@@ -14,8 +14,8 @@ import org.pgregent.core.model.TaskView;
 import org.pgregent.core.model.Versioned;
 
 /**
- * The leader's state for managing synchronous replication. It is discarded when the node loses the leader key. A standby
- * in strict mode keeps only {@code names}, to remember for its promotion that the checkpointer has loaded them.
+ * The leader's state for managing synchronous replication. It is discarded when the node loses the leader key. A
+ * standby in strict mode keeps only {@code names}, to remember for its promotion that the checkpointer has loaded them.
  *
  * @param openVersion the version of the /sync key that a delayed write, even by a former leader, could still replace
  * @param names the synchronous_standby_names that this agent set on the running PostgreSQL

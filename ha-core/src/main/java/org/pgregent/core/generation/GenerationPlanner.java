@@ -206,7 +206,9 @@ public record GenerationPlanner(Situation s) {
                 .toList();
     }
 
-    /** Returns the first /sync key of the new generation. All holders have the same WAL, so any of them may be in it. */
+    /**
+     * Returns the first /sync key of the new generation. All holders have the same WAL, so any of them may be in it.
+     */
     public Optional<SyncView> firstSync() {
         SyncSettings settings = s.settings().sync();
         if (!settings.isOn()) {
@@ -222,7 +224,10 @@ public record GenerationPlanner(Situation s) {
                 new SyncView(Optional.of(s.me().value()), Math.max(0, voters.size() - settings.nodeCount()), voters));
     }
 
-    /** Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that standby. */
+    /**
+     * Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that
+     * standby.
+     */
     public boolean holdHasExpired() {
         Optional<Hold> hold = Hold.of(key());
         if (hold.isEmpty()) {

@@ -143,7 +143,9 @@ public record ClusterView(
         return status.flatMap(key -> key.value().floors(systemId()));
     }
 
-    /** Whether the last leader was Patroni or a standby leader. Whatever their promotions have lost counts as accepted. */
+    /**
+     * Whether the last leader was Patroni or a standby leader. Whatever their promotions have lost counts as accepted.
+     */
     public boolean wasLedWithoutFloors() {
         return optime().isPresent() && floors().isEmpty();
     }
@@ -161,12 +163,16 @@ public record ClusterView(
                 .flatMap(Floors::synchronous);
     }
 
-    /** Whether the DCS has lost the /status key or its latest value, and with it perhaps the name of the last leader. */
+    /**
+     * Whether the DCS has lost the /status key or its latest value, and with it perhaps the name of the last leader.
+     */
     public boolean mayHaveLostData() {
         return status.isEmpty() || outdated;
     }
 
-    /** Returns the entry of the /history key for the end of this timeline, which a new primary may not have written yet. */
+    /**
+     * Returns the entry of the /history key for the end of this timeline, which a new primary may not have written yet.
+     */
     public List<HistoryLine> historyOf(Timeline timeline) {
         return history.stream()
                 .flatMap(key -> key.value().stream())
@@ -217,7 +223,10 @@ public record ClusterView(
         return leader.filter(key -> key.name().equals(name)).isPresent();
     }
 
-    /** A member key expires with its agent, so an absent member is known only by the name of the slot that is kept for it. */
+    /**
+     * A member key expires with its agent, so an absent member is known only by the name of the slot that is kept for
+     * it.
+     */
     public Set<String> absentMembers() {
         Set<String> slots = new TreeSet<>();
         status.ifPresent(key -> slots.addAll(key.value().retainSlots()));
@@ -236,7 +245,9 @@ public record ClusterView(
                 .isPresent();
     }
 
-    /** Whether this timeline began at the source, after the last primary of this standby cluster had written /status. */
+    /**
+     * Whether this timeline began at the source, after the last primary of this standby cluster had written /status.
+     */
     public boolean isLaterThanLastPrimary(Timeline timeline) {
         return isStandbyCluster()
                 && !lastLeaderWasStandby()
@@ -337,7 +348,10 @@ public record ClusterView(
         return generationKey.map(Versioned::value).orElse(GenerationKey.NONE);
     }
 
-    /** Returns the generation that a restore or an upgrade has begun, unless an operator has put another database in its place. */
+    /**
+     * Returns the generation that a restore or an upgrade has begun, unless an operator has put another database in its
+     * place.
+     */
     public Optional<Generation> generation() {
         return change().generation()
                 .filter(last -> change().stage() == GenerationKey.Stage.COMMITTED

@@ -27,7 +27,10 @@ final class DynamicChecks {
 
     private DynamicChecks() {}
 
-    /** Returns the reason for rejecting the timers and the postgresql section, if any. The previous ones then stay in effect. */
+    /**
+     * Returns the reason for rejecting the timers and the postgresql section, if any. The previous ones then stay in
+     * effect.
+     */
     static Optional<String> rejectionReason(DynamicConfig config) {
         for (NumberKey key : TIMERS) {
             Object value = config.document().get(key.name());
@@ -70,8 +73,8 @@ final class DynamicChecks {
         }
         boolean synchronous = mode != null && Conversions.bool(mode).orElse(true);
         if (FlagKey.MANAGE_SYNCHRONIZED_STANDBY_SLOTS.in(config.document()) && !(useSlots && synchronous)) {
-            warnings.add(
-                    "manage_synchronized_standby_slots has no effect without synchronous_mode and postgresql.use_slots.");
+            warnings.add("manage_synchronized_standby_slots has no effect"
+                    + " without synchronous_mode and postgresql.use_slots.");
         }
         Object ignored = config.document().get("ignore_slots");
         if (ignored != null && !isListOfMappings(ignored)) {

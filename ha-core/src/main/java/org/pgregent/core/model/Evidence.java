@@ -10,8 +10,8 @@ import java.util.TreeMap;
 import org.pgregent.core.model.PostgresView.DataDir;
 
 /**
- * What this node has learned about its cluster. It is saved in the state directory, and does not expire, because the DCS
- * can lose its data, return to a snapshot, or be one of two.
+ * What this node has learned about its cluster. It is saved in the state directory, and does not expire, because the
+ * DCS can lose its data, return to a snapshot, or be one of two.
  *
  * @param members the REST API URLs of the nodes that have been members
  * @param removedAt the value of the /regent_removed key; a higher one supersedes this evidence

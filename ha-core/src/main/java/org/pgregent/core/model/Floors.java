@@ -29,8 +29,8 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
     /**
      * The floor of one timeline.
      *
-     * @param position in synchronous mode, the end of a record that the required standbys have flushed, or zero if there
-     *     is none yet; otherwise {@code written} minus maximum_lag_on_failover
+     * @param position in synchronous mode, the end of a record that the required standbys have flushed, or zero if
+     *     there is none yet; otherwise {@code written} minus maximum_lag_on_failover
      * @param written the primary's own flush position
      */
     public record Floor(Timeline timeline, Lsn position, Lsn written, boolean synchronous) {

@@ -6,13 +6,14 @@ import java.util.regex.Pattern;
 /**
  * The data with which a restore or an upgrade has replaced that of the cluster. ADR 24 explains the design.
  *
- * @param id the time of the request in milliseconds, so that a later generation has a higher one even if the DCS loses its data
+ * @param id the time of the request in milliseconds, so that a later generation has a higher one even if the DCS loses
+ *     its data
  * @param version the major version of PostgreSQL
  * @param start the first checkpoint. No earlier generation with this system identifier has a later timeline
  */
 public record Generation(long id, SystemId system, int version, WalEnd start) {
-    private static final Pattern TEXT = Pattern.compile(
-            "(\\d{1,18}) system (\\d+) version (\\d{1,3}) timeline ([1-9]\\d{0,8}) lsn (\\p{XDigit}{1,8}/\\p{XDigit}{1,8})");
+    private static final Pattern TEXT = Pattern.compile("(\\d{1,18}) system (\\d+) version (\\d{1,3}) timeline"
+            + " ([1-9]\\d{0,8}) lsn (\\p{XDigit}{1,8}/\\p{XDigit}{1,8})");
 
     public static Generation of(long id, int version, PostgresView.Control control) {
         return new Generation(

@@ -18,8 +18,8 @@ import org.pgregent.core.model.GenerationRequest.ToHeldData;
 import org.pgregent.core.model.GenerationRequest.ToVersion;
 
 /**
- * The only reader and writer of the /regent_generation key, which is a JSON object of strings. A later version may add fields
- * that this one can ignore. For any other change it must raise {@link #VERSION}.
+ * The only reader and writer of the /regent_generation key, which is a JSON object of strings. A later version may add
+ * fields that this one can ignore. For any other change it must raise {@link #VERSION}.
  */
 public final class GenerationKeyFormat {
     private static final int VERSION = 1;

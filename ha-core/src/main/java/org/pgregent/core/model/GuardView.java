@@ -54,8 +54,9 @@ public record GuardView(boolean alive, Optional<Long> deadlineNanos, Duration ki
     }
 
     /**
-     * Returns a permission to write until the guard's deadline. That deadline may belong to an earlier lease with another
-     * ttl, so the margins are those of the guard. The {@code assumed} margins apply only if it has not reported its own.
+     * Returns a permission to write until the guard's deadline. That deadline may belong to an earlier lease with
+     * another ttl, so the margins are those of the guard. The {@code assumed} margins apply only if it has not reported
+     * its own.
      */
     public WriteRight writeRight(SafeTimes assumed) {
         SafeTimes times = killMargin.isZero() ? assumed : SafeTimes.withKillMargin(killMargin);

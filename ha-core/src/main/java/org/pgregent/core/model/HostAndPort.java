@@ -13,7 +13,10 @@ public record HostAndPort(String host, int port) {
 
     private static final Pattern HOST = Pattern.compile("\\w[\\w.-]{0,254}|[\\p{XDigit}.:]{2,45}(%[\\w.-]{1,20})?");
 
-    /** Whether the text is a host name or an IP address. Anything else could add options to a URL or a connection string. */
+    /**
+     * Whether the text is a host name or an IP address. Anything else could add options to a URL or a connection
+     * string.
+     */
     public static boolean isHost(String text) {
         return HOST.matcher(text).matches();
     }

@@ -27,7 +27,9 @@ public record LogicalSlots(SortedMap<String, Logical> copied, SortedSet<String> 
         return new LogicalSlots(copied, failover);
     }
 
-    /** Adds the failover slots of this server if it is the primary. A new one reaches /status only in the next HA cycle. */
+    /**
+     * Adds the failover slots of this server if it is the primary. A new one reaches /status only in the next HA cycle.
+     */
     public LogicalSlots withThoseOf(PostgresView postgres) {
         SortedSet<String> all = new TreeSet<>(failover);
         postgres.slots().stream()

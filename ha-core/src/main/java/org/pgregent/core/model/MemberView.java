@@ -23,7 +23,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     /** A pgregent-specific field of a member with poolers: {@link #SERVING}, or {@link #DRAINED_FOR} and a version. */
     public static final String POOLERS = "regent_poolers";
 
-    /** A pgregent-specific field of a member with poolers: the version of the /regent_drain key that its agent has seen. */
+    /**
+     * A pgregent-specific field of a member with poolers: the version of the /regent_drain key that its agent has seen.
+     */
     public static final String SEES_DRAIN = "regent_sees_drain";
 
     /** A pgregent-specific field of a node that is not rewound, because it has commits that the leader lacks. */
@@ -183,7 +185,10 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
                 : Optional.empty();
     }
 
-    /** The WAL of an earlier generation counts for nothing, and is no source. A server that may accept writes stays visible. */
+    /**
+     * The WAL of an earlier generation counts for nothing, and is no source. A server that may accept writes stays
+     * visible.
+     */
     MemberView seenIn(Generation current) {
         if (!hasData()
                 || generation().filter(own -> own.id() < current.id()).isEmpty()

@@ -53,7 +53,8 @@ public record PostgresSettings(
 
         /**
          * Returns the synchronous_standby_names to write, given the current value in the configuration file. In strict
-         * mode a standby gets the placeholder, because its checkpointer may be too busy to load a value at the promotion.
+         * mode a standby gets the placeholder, because its checkpointer may be too busy to load a value at the
+         * promotion.
          */
         public StandbyNames after(StandbyNames inFile, boolean standby) {
             if (replace) {
@@ -86,7 +87,9 @@ public record PostgresSettings(
         return new PostgresSettings(parameters, dynamic, hba, synchronous, place);
     }
 
-    /** Returns the settings for cloning from a source outside the cluster, which has its own replica creation methods. */
+    /**
+     * Returns the settings for cloning from a source outside the cluster, which has its own replica creation methods.
+     */
     public PostgresSettings forCloning(Optional<Upstream> source) {
         Optional<StandbyCluster> standby =
                 replication.standbyCluster().filter(given -> given.source().equals(source));

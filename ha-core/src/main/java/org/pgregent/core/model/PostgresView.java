@@ -80,7 +80,8 @@ public record PostgresView(
      * @param written on a primary, the LSN flushed to its own disk
      * @param timeline the timeline of the highest of the written, received and replayed LSNs
      * @param latestEnd on a standby, the last position that its upstream reported
-     * @param insufficientSettings the parameters that are lower than on the primary and thus pause replay until a restart
+     * @param insufficientSettings the parameters that are lower than on the primary and thus pause replay until a
+     *     restart
      * @param newestTimeline on a standby that does not stream, the highest timeline that has a history file in pg_wal
      */
     public record Wal(

@@ -138,10 +138,11 @@ public record Settings(
                 } else {
                     loopWait = ttl - 2 * retryTimeout;
                 }
-                warnings.add(
-                        ("loop_wait %d + 2 * retry_timeout %d is above ttl %d, so a slow DCS could make a healthy leader lose its lease;"
-                                        + " using loop_wait %d and retry_timeout %d. Raise ttl, or lower loop_wait or retry_timeout.")
-                                .formatted(configuredLoopWait, configuredRetryTimeout, ttl, loopWait, retryTimeout));
+                warnings.add(("loop_wait %d + 2 * retry_timeout %d is above ttl %d,"
+                                + " so a slow DCS could make a healthy leader lose its lease;"
+                                + " using loop_wait %d and retry_timeout %d."
+                                + " Raise ttl, or lower loop_wait or retry_timeout.")
+                        .formatted(configuredLoopWait, configuredRetryTimeout, ttl, loopWait, retryTimeout));
             }
             return new Settings(
                     Duration.ofSeconds(ttl),

@@ -66,9 +66,10 @@ public record StandbyCluster(Map<String, Object> section) {
     List<String> warnings() {
         return Upstream.isValid(host(), port())
                 ? List.of()
-                : List.of(
-                        "standby_cluster.port is '%s' and its host is '%s', so the standby leader cannot connect to the source. Specify host names or IP addresses, and one port, or one for each host."
-                                .formatted(port(), host()));
+                : List.of(("standby_cluster.port is '%s' and its host is '%s',"
+                                + " so the standby leader cannot connect to the source."
+                                + " Specify host names or IP addresses, and one port, or one for each host.")
+                        .formatted(port(), host()));
     }
 
     /** As in Patroni, false, 0 and an empty list or object count as absent. */

@@ -19,8 +19,8 @@ public final class StatusView {
     public static final String TIMELINE = "regent_timeline";
 
     /**
-     * A pgregent-specific field that a standby leader writes. It holds the last timeline in the /history key, so that it
-     * lapses when a primary updates that key, even if that primary runs Patroni and leaves the field in place.
+     * A pgregent-specific field that a standby leader writes. It holds the last timeline in the /history key, so that
+     * it lapses when a primary updates that key, even if that primary runs Patroni and leaves the field in place.
      */
     public static final String STANDBY_LEADER = "regent_standby_leader";
 
@@ -31,8 +31,8 @@ public final class StatusView {
     public static final String CATALOG_XMIN = "regent_catalog_xmin";
 
     /**
-     * A pgregent-specific field for the {@link Floors}. It repeats optime, so that it lapses when Patroni writes this key,
-     * which on Kubernetes leaves the field in place.
+     * A pgregent-specific field for the {@link Floors}. It repeats optime, so that it lapses when Patroni writes this
+     * key, which on Kubernetes leaves the field in place.
      */
     public static final String FLOORS = "regent_floors";
 

@@ -49,7 +49,9 @@ public record SyncState(
                 .orElse(Lsn.ZERO);
     }
 
-    /** Returns the highest LSN that the required standbys have flushed. Of two senders with one name, the lower counts. */
+    /**
+     * Returns the highest LSN that the required standbys have flushed. Of two senders with one name, the lower counts.
+     */
     public Lsn flushedByStandbys() {
         return names.standbys().stream()
                 .flatMap(name -> senders.stream()

@@ -74,7 +74,8 @@ public record SyncView(Optional<String> leader, int quorum, NavigableSet<String>
     }
 
     /**
-     * Whether every node that this /sync key allows to win an election has all commits acknowledged under these synchronous_standby_names. Example: the key lists n2 and n3, and commits wait for either. Quorum 1 is safe. With
+     * Whether every node that this /sync key allows to win an election has all commits acknowledged under these
+     * synchronous_standby_names. Example: the key lists n2 and n3, and commits wait for either. Quorum 1 is safe. With
      * quorum 0, n3 could become leader without a commit that only n2 confirmed.
      */
     public boolean isSafeWith(StandbyNames names) {

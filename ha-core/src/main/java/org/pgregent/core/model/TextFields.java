@@ -14,8 +14,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The fields of a stored object whose values are all strings. A reader takes the fields that it knows, which leaves those
- * of a later version. An invalid value causes an {@link IllegalArgumentException} that names it.
+ * The fields of a stored object whose values are all strings. A reader takes the fields that it knows, which leaves
+ * those of a later version. An invalid value causes an {@link IllegalArgumentException} that names it.
  */
 final class TextFields {
     static final String FORMAT = "format";

@@ -16,7 +16,9 @@ public record WalEnd(Timeline timeline, Lsn position) {
         return timeline.equals(other.timeline) ? position.isAfter(other.position) : other.timeline.isBefore(timeline);
     }
 
-    /** Whether this WAL, whose timeline has the given history, contains the other. Without a history, that is assumed. */
+    /**
+     * Whether this WAL, whose timeline has the given history, contains the other. Without a history, that is assumed.
+     */
     public boolean contains(WalEnd other, List<HistoryLine> history) {
         if (!other.timeline.isBefore(timeline)) {
             return !other.isAheadOf(this);

@@ -104,7 +104,9 @@ public interface Postgres {
     Divergence compareWith(PostgresSettings settings, Upstream leader, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Whether the WAL that the leader lacks has any of these commits. WAL that cannot be read is assumed to have them. */
+    /**
+     * Whether the WAL that the leader lacks has any of these commits. WAL that cannot be read is assumed to have them.
+     */
     boolean hasCommitsBeyond(PostgresSettings settings, Upstream leader, KeptCommits kept, Duration timeout)
             throws PostgresException, InterruptedException;
 

@@ -25,7 +25,8 @@ public interface Scripts {
     };
 
     /**
-     * Starts the event's callback, if configured, without waiting. Thread-safe. The previous callback is killed with its child processes if it still runs. on_reload is tracked separately from the other callbacks.
+     * Starts the event's callback, if configured, without waiting. Thread-safe. The previous callback is killed with
+     * its child processes if it still runs. on_reload is tracked separately from the other callbacks.
      */
     void runCallback(PostgresSettings settings, Callback callback);
 

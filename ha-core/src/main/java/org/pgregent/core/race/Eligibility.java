@@ -8,7 +8,9 @@ import org.pgregent.core.model.SyncView;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.race.Objection.Clause;
 
-/** Checks whether a single node is eligible to be the leader; {@link PromotionCheck} then compares the eligible nodes. */
+/**
+ * Checks whether a single node is eligible to be the leader; {@link PromotionCheck} then compares the eligible nodes.
+ */
 public final class Eligibility {
 
     private Eligibility() {}
@@ -36,8 +38,10 @@ public final class Eligibility {
                 .filter(floor -> candidate.lacks(floor, cluster))
                 .flatMap(floor -> objection(
                         Clause.BELOW_FLOOR,
-                        ("my WAL ends at %s, but commits up to %s were acknowledged, so I may lack acknowledged commits."
-                                        + " Start the member that has them, or run 'regentctl failover' to accept the loss")
+                        ("my WAL ends at %s, but commits up to %s were acknowledged,"
+                                        + " so I may lack acknowledged commits."
+                                        + " Start the member that has them,"
+                                        + " or run 'regentctl failover' to accept the loss")
                                 .formatted(candidate.reach().orElseThrow(), floor),
                         "without the acknowledged commits up to " + floor));
     }
@@ -102,7 +106,8 @@ public final class Eligibility {
                 .filter(last -> own.isBefore(last) && !isSynchronous(candidate, cluster, settings))
                 .flatMap(last -> objection(
                         Clause.OLD_TIMELINE,
-                        ("My timeline %s is behind last known cluster timeline %s; if all nodes on that timeline are lost for good,"
+                        ("My timeline %s is behind last known cluster timeline %s;"
+                                        + " if all nodes on that timeline are lost for good,"
                                         + " run 'regentctl failover', which discards the commits made on that timeline")
                                 .formatted(own, last),
                         "on timeline %s, behind the cluster's timeline %s".formatted(own, last)));
@@ -119,7 +124,8 @@ public final class Eligibility {
                 ? Optional.empty()
                 : objection(
                         Clause.LAGGING,
-                        "My wal position exceeds maximum replication lag: %d bytes behind the last leader, maximum_lag_on_failover is %d"
+                        ("My wal position exceeds maximum replication lag:"
+                                        + " %d bytes behind the last leader, maximum_lag_on_failover is %d")
                                 .formatted(lag, maxLag),
                         "%d bytes behind, and maximum_lag_on_failover is %d".formatted(lag, maxLag));
     }

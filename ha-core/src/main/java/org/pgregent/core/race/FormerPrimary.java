@@ -103,9 +103,9 @@ public final class FormerPrimary {
         Optional<String> promoted = others.stream()
                 .filter(MemberView::mayBecomePrimary)
                 .findFirst()
-                .map(m ->
-                        "%s was about to be promoted: delaying the election until it reports the outcome or its lease expires"
-                                .formatted(m.name()));
+                .map(m -> ("%s was about to be promoted:"
+                                + " delaying the election until it reports the outcome or its lease expires")
+                        .formatted(m.name()));
         if (promoted.isPresent()) {
             return promoted;
         }
@@ -114,9 +114,9 @@ public final class FormerPrimary {
                 .filter(m ->
                         m.reportsPrimary() && !m.reportsDown() && !isStoppingPatroni(m) || mayHaveBeenPromoted(s, m))
                 .findFirst()
-                .map(m ->
-                        "delaying the election: %s was primary or last leader and does not respond; waiting for its lease to expire"
-                                .formatted(m.name()));
+                .map(m -> ("delaying the election: %s was primary or last leader and does not respond;"
+                                + " waiting for its lease to expire")
+                        .formatted(m.name()));
     }
 
     /** A stopping Patroni node still reports "primary", but writes no more WAL after releasing the leader key. */
@@ -156,9 +156,9 @@ public final class FormerPrimary {
         boolean waited = s.memory().dcs().ledWithoutStatus() || left.isZero() || left.isNegative();
         return outside.isPresent() || waited
                 ? outside
-                : Optional.of(
-                        "the DCS %s and may have lost its data: delaying the election for %d s, until a former leader's lease would have expired"
-                                .formatted(describeLoss(s), left.toSeconds()));
+                : Optional.of(("the DCS %s and may have lost its data:"
+                                + " delaying the election for %d s, until a former leader's lease would have expired")
+                        .formatted(describeLoss(s), left.toSeconds()));
     }
 
     /**
@@ -179,9 +179,9 @@ public final class FormerPrimary {
                         !m.name().equals(s.me()) && m.hasData() && !m.tags().noFailover())
                 .filter(m -> Set.of("starting", "stopped", "crashed").contains(m.state()))
                 .findFirst()
-                .map(m ->
-                        "the DCS %s, and %s is starting and may have more WAL: delaying the election for up to primary_start_timeout; 'regentctl failover' promotes a node at once"
-                                .formatted(describeLoss(s), m.name()));
+                .map(m -> ("the DCS %s, and %s is starting and may have more WAL: delaying the election"
+                                + " for up to primary_start_timeout; 'regentctl failover' promotes a node at once")
+                        .formatted(describeLoss(s), m.name()));
     }
 
     private static String describeLoss(Situation s) {
@@ -217,9 +217,9 @@ public final class FormerPrimary {
                 .filter(name -> !name.equals(s.me()) && !left.isNegative())
                 .filter(name ->
                         s.cluster().member(name).map(m -> !m.isRunning()).orElse(true))
-                .map(name ->
-                        "this agent has just started: delaying the election so that the former upstream %s can return (%d s left)"
-                                .formatted(name, left.toSeconds()));
+                .map(name -> ("this agent has just started:"
+                                + " delaying the election so that the former upstream %s can return (%d s left)")
+                        .formatted(name, left.toSeconds()));
     }
 
     /**

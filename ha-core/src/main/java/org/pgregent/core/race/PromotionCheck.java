@@ -16,10 +16,10 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 
 /**
- * Decides whether a node may become the primary. It asks three questions: can the node be promoted, is the former primary
- * stopped, and does the node have the acknowledged commits? A request for a failover waives the last, and nothing waives
- * the others. The same check runs in the election, again before the promotion, and for the members that a leader
- * considers as its successors.
+ * Decides whether a node may become the primary. It asks three questions: can the node be promoted, is the former
+ * primary stopped, and does the node have the acknowledged commits? A request for a failover waives the last, and
+ * nothing waives the others. The same check runs in the election, again before the promotion, and for the members that
+ * a leader considers as its successors.
  */
 public final class PromotionCheck {
 
@@ -52,7 +52,9 @@ public final class PromotionCheck {
                 () -> waived ? betterCandidate(s, me) : Votes.checkQuorum(s).map(Verdict.Lost::new));
     }
 
-    /** A standby that has exited during its promotion reports too little WAL at first, so its earlier position counts. */
+    /**
+     * A standby that has exited during its promotion reports too little WAL at first, so its earlier position counts.
+     */
     private static Candidate me(Situation s) {
         return s.memory()
                 .promotion()
@@ -93,7 +95,9 @@ public final class PromotionCheck {
                 .orElse(s.memory().startedNanos());
     }
 
-    /** Whether only a failover request lets this node win in synchronous mode. Requires a verdict of {@link #evaluate}. */
+    /**
+     * Whether only a failover request lets this node win in synchronous mode. Requires a verdict of {@link #evaluate}.
+     */
     public static boolean mayLackCommits(Situation s) {
         return s.settings().sync().isOn()
                 && (Eligibility.checkCommits(me(s), s.cluster(), s.settings()).isPresent()
@@ -131,7 +135,10 @@ public final class PromotionCheck {
                 .map(Candidate::name);
     }
 
-    /** A standby that was promoted with pg_ctl has a later timeline, but may have left the cluster's before the last commits. */
+    /**
+     * A standby that was promoted with pg_ctl has a later timeline, but may have left the cluster's before the last
+     * commits.
+     */
     private static boolean wasPromotedWithoutElection(Situation s, PeerAnswer other, Candidate candidate) {
         Timeline recorded = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
         return s.sync().filter(key -> key.isLeader(other.name())).isEmpty()
@@ -265,7 +272,10 @@ public final class PromotionCheck {
                         .isPresent();
     }
 
-    /** Returns the floors that this node publishes with its promotion. They include the loss that an operator has accepted. */
+    /**
+     * Returns the floors that this node publishes with its promotion. They include the loss that an operator has
+     * accepted.
+     */
     public static Floors floorsFor(Situation s, Timeline next) {
         Candidate me = me(s);
         if (s.cluster().wasLedWithoutFloors()) {

@@ -79,7 +79,9 @@ public final class Race {
     }
 
     /**
-     * Returns whether the peer competes with this node in the election. In synchronous mode, only standbys in the /sync key compete. Even the leader named in that key can have less WAL than they do, after a restore from a snapshot. That leader yields only if enough standbys are reachable to elect the peer.
+     * Returns whether the peer competes with this node in the election. In synchronous mode, only standbys in the /sync
+     * key compete. Even the leader named in that key can have less WAL than they do, after a restore from a snapshot.
+     * That leader yields only if enough standbys are reachable to elect the peer.
      */
     private static boolean isRival(Situation s, PeerAnswer peer) {
         return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()

@@ -105,12 +105,14 @@ final class Votes {
     }
 
     private static String remedyAfterPromotion(List<NodeName> ahead) {
-        return ", so I may lack acknowledged commits. I was promoted without an election; run 'regentctl failover' to the one of %s with the most WAL"
+        return (", so I may lack acknowledged commits. I was promoted without an election;"
+                        + " run 'regentctl failover' to the one of %s with the most WAL")
                 .formatted(ahead);
     }
 
     static String remedy(SyncView sync) {
-        return ", so I may lack acknowledged commits. Start the members in the /sync key (%s), or run 'regentctl failover' to accept the loss"
+        return (", so I may lack acknowledged commits."
+                        + " Start the members in the /sync key (%s), or run 'regentctl failover' to accept the loss")
                 .formatted(sync);
     }
 }

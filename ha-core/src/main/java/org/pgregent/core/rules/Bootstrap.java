@@ -156,14 +156,14 @@ final class Bootstrap {
             return s.waitBecause(waiting + "; this node has the tag nofailover");
         }
         if (s.cluster().status().isPresent() || s.cluster().history().isPresent()) {
-            return s.waitBecause(
-                    "the DCS has keys of an earlier cluster, but no initialize key: waiting for a member that has its data. If"
-                            + " there is none, delete the remaining keys with 'regentctl remove'");
+            return s.waitBecause("the DCS has keys of an earlier cluster, but no initialize key:"
+                    + " waiting for a member that has its data. If"
+                    + " there is none, delete the remaining keys with 'regentctl remove'");
         }
         if (s.memory().dcs().system().isPresent()) {
-            return s.waitBecause(
-                    "cluster %s has disappeared from the DCS: waiting for a member that has its data. To bootstrap a new cluster instead, restart this agent"
-                            .formatted(s.memory().dcs().system().get()));
+            return s.waitBecause(("cluster %s has disappeared from the DCS: waiting for a member that has its data."
+                            + " To bootstrap a new cluster instead, restart this agent")
+                    .formatted(s.memory().dcs().system().get()));
         }
         Optional<MemberView> withData = s.cluster().members().stream()
                 .filter(m -> !m.name().equals(s.me()) && m.hasData())
@@ -173,16 +173,17 @@ final class Bootstrap {
                     .formatted(withData.get().name()));
         }
         if (s.memory().dcs().seenWithData().isPresent()) {
-            return s.waitBecause(
-                    "not bootstrapping: %s had data of a cluster that is not registered in the DCS, and is down; start that node."
-                                    .formatted(s.memory().dcs().seenWithData().get())
-                            + " To bootstrap a new cluster instead, restart this agent");
+            return s.waitBecause(("not bootstrapping: %s had data of a cluster that is not"
+                                    + " registered in the DCS, and is down; start that node.")
+                            .formatted(s.memory().dcs().seenWithData().get())
+                    + " To bootstrap a new cluster instead, restart this agent");
         }
         Duration up = s.now().since(s.memory().startedNanos());
         if (s.node().membership().here().isPresent()
                 && up.compareTo(s.settings().ttl()) < 0) {
             return s.waitBecause(
-                    "this node's cluster %s has disappeared from the DCS: waiting %d s for a member that has its data before bootstrapping"
+                    ("this node's cluster %s has disappeared from the DCS:"
+                                            + " waiting %d s for a member that has its data before bootstrapping")
                                     .formatted(
                                             s.node().membership().here().get(),
                                             s.settings().ttl().minus(up).toSeconds())

@@ -78,8 +78,8 @@ final class Election {
                 && s.cluster().activeSync().isPresent()
                 && s.sync().isEmpty();
         if (modeUnknown && !s.postgres().isPrimary()) {
-            return s.waitBecause(
-                    "not racing for leadership: the dynamic configuration enables synchronous_mode, but this node cannot use that configuration; correct the errors reported in the log");
+            return s.waitBecause("not racing for leadership: the dynamic configuration enables synchronous_mode,"
+                    + " but this node cannot use that configuration; correct the errors reported in the log");
         }
         if (s.node().tags().noFailover() && !s.postgres().isPrimary()) {
             return s.waitBecause("following a different leader because I am not allowed to promote");

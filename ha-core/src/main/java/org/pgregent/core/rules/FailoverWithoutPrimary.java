@@ -24,7 +24,10 @@ import org.pgregent.core.stop.Phase;
 import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
-/** Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging, and one that accepts the loss of commits. Neither waits until the candidate has all WAL. */
+/**
+ * Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging, and one that accepts
+ * the loss of commits. Neither waits until the candidate has all WAL.
+ */
 final class FailoverWithoutPrimary {
 
     private FailoverWithoutPrimary() {}
@@ -77,8 +80,8 @@ final class FailoverWithoutPrimary {
         }
         Optional<String> objection = Eligibility.checkPromotable(Candidate.of(answer))
                 .map(Objection::memberPhrase)
-                .or(() -> Optional.of(
-                                "not known to have all synchronous commits; 'regentctl failover --accept-data-loss' promotes it nevertheless")
+                .or(() -> Optional.of("not known to have all synchronous commits;"
+                                + " 'regentctl failover --accept-data-loss' promotes it nevertheless")
                         .filter(why -> !request.acceptsLoss() && mayLoseCommits(s)));
         if (objection.isPresent()) {
             return Handover.deleteRequest(
@@ -87,7 +90,8 @@ final class FailoverWithoutPrimary {
         if (s.postgres().isStopped() && !s.node().isRunning(TaskKind.START_PRIMARY)) {
             return s.releaseKey(
                     Optional.empty(),
-                    "manual failover: PostgreSQL is down: releasing the leader key without waiting for the candidate to catch up",
+                    "manual failover: PostgreSQL is down:"
+                            + " releasing the leader key without waiting for the candidate to catch up",
                     s.memory().with(s.memory().handover().doneAt(s.now().monotonicNanos())));
         }
         boolean healthy = s.memory().leader().brokenSince().isEmpty();

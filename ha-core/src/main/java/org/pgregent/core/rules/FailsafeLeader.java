@@ -67,8 +67,8 @@ final class FailsafeLeader {
     }
 
     /**
-     * An operator can fail over to a node that is not in the /failsafe key. Once that node has taken over the /sync key, no
-     * other can be elected. So it adds itself just before, and stays eligible even if its promotion fails.
+     * An operator can fail over to a node that is not in the /failsafe key. Once that node has taken over the /sync
+     * key, no other can be elected. So it adds itself just before, and stays eligible even if its promotion fails.
      */
     static Optional<Decision> addCandidate(Situation s) {
         Optional<String> url = s.cluster().member(s.me()).flatMap(MemberView::apiUrl);

@@ -51,8 +51,8 @@ final class Fencing {
     }
 
     /**
-     * Ends the shutdown of a primary that has its lease again. Once the shutdown checkpoint is written, the postmaster waits
-     * only for its standbys, and the outage may have been the loss of one of them.
+     * Ends the shutdown of a primary that has its lease again. Once the shutdown checkpoint is written, the postmaster
+     * waits only for its standbys, and the outage may have been the loss of one of them.
      */
     static Optional<Decision> leaseIsBack(Situation s) {
         if (!s.memory().fencing().mustStop() || !s.node().isRunning(TaskKind.STOP) || !s.iLead() || !s.leaseHasTime()) {
@@ -63,7 +63,8 @@ final class Fencing {
                 .filter(any -> !s.node().shutdownRequested())
                 .flatMap(checkpoint -> s.start(
                         new Action.StopPostgres(true),
-                        "the lease was renewed during the shutdown: not waiting for the standbys, to start again at once",
+                        "the lease was renewed during the shutdown:"
+                                + " not waiting for the standbys, to start again at once",
                         s.memory().with(s.memory().fencing().reprieved())));
     }
 
@@ -150,7 +151,8 @@ final class Fencing {
         return s.then(
                 new Action.Exit(
                         1,
-                        "system ID mismatch, node %s belongs to a different cluster: %s. Nothing was changed. Point data_dir at the"
+                        ("system ID mismatch, node %s belongs to a different cluster:"
+                                                + " %s. Nothing was changed. Point data_dir at the")
                                         .formatted(s.me(), ids)
                                 + " data directory of this cluster or at an empty directory, or use another scope."),
                 "system ID mismatch, node " + s.me() + " belongs to a different cluster: " + ids);
@@ -173,7 +175,8 @@ final class Fencing {
         if (!s.hasData() && !s.memory().leader().everLed() && !deadlinePassed(s)) {
             // Keep the guard armed: the previous agent's primary may still run in a moved data directory.
             return s.waitBecause(
-                    "there is no data directory, but an earlier agent process armed the guard: waiting for the guard's deadline to pass",
+                    "there is no data directory, but an earlier agent process armed the guard:"
+                            + " waiting for the guard's deadline to pass",
                     Duration.ofSeconds(1));
         }
         boolean leads = s.needsGuard() && s.leaseHasTime() && (s.iLead() || s.iLedBeforeTheOutage());
@@ -207,7 +210,8 @@ final class Fencing {
             return unguardedForLong(s)
                     ? s.start(
                             new Action.StopPostgres(true),
-                            "the guard cannot be started, and the shutdown exceeds retry_timeout: stopping PostgreSQL in immediate mode")
+                            "the guard cannot be started, and the shutdown exceeds retry_timeout:"
+                                    + " stopping PostgreSQL in immediate mode")
                     : Optional.empty();
         }
         if (s.memory().fencing().guardTried().isEmpty()) {

@@ -38,7 +38,8 @@ final class Following {
     }
 
     /**
-     * While there is no leader, makes a starting standby follow the running member with the most WAL. The standby may need a checkpoint record from that member, written by its crash recovery, before it can accept connections.
+     * While there is no leader, makes a starting standby follow the running member with the most WAL. The standby may
+     * need a checkpoint record from that member, written by its crash recovery, before it can accept connections.
      *
      * <p>Not in synchronous mode: streaming overwrites the last WAL segment, so a member that was restored from a
      * snapshot could destroy the only copy of a commit. Standbys of a primary in failsafe mode keep their upstream.
@@ -245,15 +246,16 @@ final class Following {
         Optional<Timeline> timeline = s.postgres().wal().timeline();
         return s.conflictingSwitchPoint()
                 .filter(leaders -> timeline.equals(s.comparedLeader().flatMap(RecoveryMemory.ComparedLeader::timeline)))
-                .map(leaders ->
-                        "cannot follow leader %s: two nodes both began timeline %s, this standby's at %s and the leader's at %s,"
-                                        .formatted(
-                                                s.comparedLeader().orElseThrow().leader(),
-                                                timeline.orElseThrow(),
-                                                history.get(history.size() - 1).switchPoint(),
-                                                leaders)
-                                + " which pg_rewind cannot repair. The data directory is kept, because it may have commits that the leader lacks:"
-                                + " save them, then run 'regentctl reinit'");
+                .map(leaders -> ("cannot follow leader %s: two nodes both began timeline %s,"
+                                        + " this standby's at %s and the leader's at %s,")
+                                .formatted(
+                                        s.comparedLeader().orElseThrow().leader(),
+                                        timeline.orElseThrow(),
+                                        history.get(history.size() - 1).switchPoint(),
+                                        leaders)
+                        + " which pg_rewind cannot repair. The data directory is kept,"
+                        + " because it may have commits that the leader lacks:"
+                        + " save them, then run 'regentctl reinit'");
     }
 
     /**

@@ -71,7 +71,8 @@ final class Handover {
                     s,
                     notPossible(
                             request,
-                            "no standby could follow the candidate; check its postgresql.connect_address and pg_hba.conf"
+                            "no standby could follow the candidate;"
+                                    + " check its postgresql.connect_address and pg_hba.conf"
                                     + s.lastFailure(TaskKind.PROBE_UPSTREAM)));
         }
         if (s.requestedPurpose().checkpoint() == Purpose.Checkpoint.REQUIRED

@@ -50,7 +50,8 @@ final class LeaderKey {
         if (s.node().membership().copied()) {
             return s.postgres().isStopped()
                     ? s.waitBecause(
-                            "the data directory was restored or copied from another machine, which may still hold the leader key under this name: waiting for its lease to expire",
+                            "the data directory was restored or copied from another machine, which may"
+                                    + " still hold the leader key under this name: waiting for its lease to expire",
                             Duration.ofSeconds(1))
                     : Optional.empty();
         }

@@ -23,7 +23,9 @@ import org.pgregent.core.stop.Phase;
 import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
-/** The rule that takes a node through the stages of a {@link GenerationKey}, as the {@link GenerationPlanner} decides. */
+/**
+ * The rule that takes a node through the stages of a {@link GenerationKey}, as the {@link GenerationPlanner} decides.
+ */
 record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     /** How long one node waits for another's step that normally takes under a second. Nothing is lost by going on. */
     private static final Duration PATIENCE = Duration.ofSeconds(10);
@@ -61,8 +63,8 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     /**
-     * Keeps all later rules from starting, promoting or deleting anything. Fencing comes before this rule. A running primary keeps
-     * serving, and still replaces a synchronous standby that is lost.
+     * Keeps all later rules from starting, promoting or deleting anything. Fencing comes before this rule. A running
+     * primary keeps serving, and still replaces a synchronous standby that is lost.
      */
     private Optional<Decision> standStill(String why) {
         if (s.node().shutdownRequested()) {
@@ -245,7 +247,9 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                         because("resetting the cluster's keys"));
     }
 
-    /** A standby that fails to connect waits five seconds, so it gets its upstream only when the primary has its slot. */
+    /**
+     * A standby that fails to connect waits five seconds, so it gets its upstream only when the primary has its slot.
+     */
     private Optional<Decision> start() {
         boolean patient = plan.isYoungerThan(PATIENCE);
         if (!s.iLead()) {
@@ -268,7 +272,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                 : enter(key, Stage.DONE, "the new generation is running");
     }
 
-    /** A standby has the tag nosync until it has restarted for its logical slots. Later, that would make commits asynchronous. */
+    /**
+     * A standby has the tag nosync until it has restarted for its logical slots. Later, that would make commits
+     * asynchronous.
+     */
     private boolean hasJoined(MemberView member) {
         boolean isVoter = s.sync().filter(sync -> sync.isVoter(member.name())).isPresent();
         boolean canVote = member.isRunning() && !member.tags().noSync();

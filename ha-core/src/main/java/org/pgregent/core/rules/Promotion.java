@@ -26,7 +26,8 @@ final class Promotion {
         boolean failed = s.memory().failure(TaskKind.PROMOTE).isPresent();
         if (s.paused() && s.node().promotionRequested() && !failed) {
             return s.waitBecause(
-                    "the requested promotion has not completed yet; if it never does, restart PostgreSQL or run 'regentctl resume'",
+                    "the requested promotion has not completed yet;"
+                            + " if it never does, restart PostgreSQL or run 'regentctl resume'",
                     Duration.ofSeconds(1));
         }
         if (s.node().promotionRequested()) {
@@ -149,7 +150,9 @@ final class Promotion {
                                 + s.lastFailure(TaskKind.PROMOTE));
     }
 
-    /** Reverses the switchover or cancels the failover that made this node the leader, because it cannot be promoted. */
+    /**
+     * Reverses the switchover or cancels the failover that made this node the leader, because it cannot be promoted.
+     */
     static Optional<Decision> undoRequest(Situation s, String why) {
         return ownRequest(s).flatMap(pending -> {
             FailoverRequest request = pending.value();

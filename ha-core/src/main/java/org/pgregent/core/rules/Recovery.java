@@ -232,17 +232,17 @@ final class Recovery {
                     new Action.StartReplica(Optional.empty(), Optional.of(control.latestTimeline())),
                     "manual failover: starting on this node's own timeline" + s.lastFailure(TaskKind.START_REPLICA));
         }
-        String why =
-                "this node has commits that should have survived and that %s lacks, so its data is kept and PostgreSQL stays stopped"
-                        .formatted(leader.name());
+        String why = ("this node has commits that should have survived and that %s lacks,"
+                        + " so its data is kept and PostgreSQL stays stopped")
+                .formatted(leader.name());
         String remedy =
                 s.inStandbyCluster() ? Remedies.KEEPS_COMMITS_OF_SOURCE : Remedies.KEEPS_COMMITS.formatted(s.me());
         return s.waitBecause(why).map(decision -> decision.withRemedy(remedy).withWarning(why + ". " + remedy));
     }
 
     /**
-     * Returns the timeline beyond which a standby must not go after a failed start. The archive may have a later one, from
-     * a restore drill for example, on which this node's WAL does not lie.
+     * Returns the timeline beyond which a standby must not go after a failed start. The archive may have a later one,
+     * from a restore drill for example, on which this node's WAL does not lie.
      */
     private static Optional<Timeline> lastTimeline(Situation s) {
         return s.leaderMember()
@@ -274,10 +274,10 @@ final class Recovery {
             String cause = s.settings().usePgRewind()
                     ? "pg_rewind needs wal_log_hints or data checksums, and this data directory has neither"
                     : "postgresql.use_pg_rewind is not enabled";
-            return s.waitBecause(
-                    "%s; %s. The data directory is kept: run 'regentctl reinit', or allow pg_rewind or the removal of the"
-                                    .formatted(diverged, cause)
-                            + " data directory in the dynamic configuration");
+            return s.waitBecause(("%s; %s. The data directory is kept:"
+                                    + " run 'regentctl reinit', or allow pg_rewind or the removal of the")
+                            .formatted(diverged, cause)
+                    + " data directory in the dynamic configuration");
         }
         // The source of a standby cluster has no member key; the rewind task itself waits for its checkpoint.
         boolean checkpointed = s.leaderIsUp() && s.leaderMember().orElseThrow().checkpointedAfterPromotion();
@@ -300,12 +300,14 @@ final class Recovery {
                         new Action.RemoveData(leader.get()),
                         "reinitializing due to diverged timelines: " + describeDuplicateTimeline(control))
                 : s.waitBecause(describeDuplicateTimeline(control)
-                        + ", which pg_rewind cannot repair. The data directory is kept: run 'regentctl reinit', or allow"
+                        + ", which pg_rewind cannot repair. The data directory is kept:"
+                        + " run 'regentctl reinit', or allow"
                         + " the removal of the data directory in the dynamic configuration");
     }
 
     private static String describeDuplicateTimeline(Control control) {
-        return "this node and another node both began timeline %d, and the cluster continued on the other node's version"
+        return ("this node and another node both began timeline %d,"
+                        + " and the cluster continued on the other node's version")
                 .formatted(control.latestTimeline().number());
     }
 
@@ -339,7 +341,8 @@ final class Recovery {
         }
         return s.attempt(
                 new Action.RecoverCrash(),
-                "doing crash recovery in a single user mode, if PostgreSQL needs it to accept connections as a standby");
+                "doing crash recovery in a single user mode,"
+                        + " if PostgreSQL needs it to accept connections as a standby");
     }
 
     static Optional<Decision> startForElection(Situation s) {
@@ -357,11 +360,13 @@ final class Recovery {
         if (!s.isFailoverCandidate() && s.anotherBeganThePresentTimeline() && mayHaveDuplicateTimeline(s, control)) {
             // Keep PostgreSQL stopped until there is a leader. Two different timelines may have this number, and as a
             // running standby this node might win the election with the wrong one.
-            return s.waitBecause(
-                    ("this data directory was a primary on timeline %s, which another node began. Either it is a copy of that node, or"
-                                    + " two nodes both began timeline %<s; PostgreSQL stays stopped until there is a leader to compare timelines with."
-                                    + " If this node has the only copy of the data, run 'regentctl failover --accept-data-loss'")
-                            .formatted(control.latestTimeline()));
+            return s.waitBecause(("this data directory was a primary on timeline %s,"
+                            + " which another node began. Either it is a copy of that node, or"
+                            + " two nodes both began timeline %<s; PostgreSQL stays"
+                            + " stopped until there is a leader to compare timelines with."
+                            + " If this node has the only copy of the data,"
+                            + " run 'regentctl failover --accept-data-loss'")
+                    .formatted(control.latestTimeline()));
         }
         return s.backingOff(TaskKind.START_REPLICA)
                 ? s.waitBecause(

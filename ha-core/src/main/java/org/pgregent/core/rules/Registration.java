@@ -56,7 +56,8 @@ final class Registration {
         Optional<Decision> waitForUpstream = s.postgres().isPrimary() ? Optional.empty() : waitIfUpstreamRuns(s);
         return waitForUpstream.or(() -> s.then(
                 new Action.RecordInitialize(id, Optional.of(claim)),
-                "an empty node is about to bootstrap a new cluster, but this node has data: registering its system ID %s instead"
+                ("an empty node is about to bootstrap a new cluster,"
+                                + " but this node has data: registering its system ID %s instead")
                         .formatted(id)));
     }
 
@@ -130,7 +131,8 @@ final class Registration {
                                 || s.cluster().status().isPresent())
                 ? s.then(
                         new Action.ForgetFormerCluster(id),
-                        "the system ID has changed to %s, as after pg_upgrade: deleting the former cluster's state from the DCS"
+                        ("the system ID has changed to %s, as after pg_upgrade:"
+                                        + " deleting the former cluster's state from the DCS")
                                 .formatted(id))
                 : Optional.empty();
     }
@@ -138,13 +140,14 @@ final class Registration {
     private static Optional<Decision> exitAsNonMember(Situation s) {
         boolean ofAnotherScope = s.node().membership().elsewhere().isPresent();
         String why = ofAnotherScope
-                ? "No initialize key in DCS and this node's data belongs to a cluster of another scope or namespace, aborting start"
+                ? "No initialize key in DCS and this node's data belongs to"
+                        + " a cluster of another scope or namespace, aborting start"
                 : "No initialize key in DCS and PostgreSQL is running as replica, aborting start";
-        String remedy =
-                ". PostgreSQL was not touched. Start the agent on the primary first; if it is running, compare scope, namespace and the"
-                        + " DCS address in its configuration with those of this node";
-        String renamed =
-                ". If scope or namespace were changed on purpose for the whole cluster, delete the file 'cluster' in regent.state_dir";
+        String remedy = ". PostgreSQL was not touched. Start the agent on the primary first;"
+                + " if it is running, compare scope, namespace and the"
+                + " DCS address in its configuration with those of this node";
+        String renamed = ". If scope or namespace were changed on purpose for the whole cluster,"
+                + " delete the file 'cluster' in regent.state_dir";
         return s.then(new Action.Exit(1, why + remedy + (ofAnotherScope ? renamed : "")), why);
     }
 
@@ -162,10 +165,10 @@ final class Registration {
             return Optional.empty();
         }
         String where = upstream.map(u -> u.host() + ":" + u.port()).orElse("its primary");
-        String upstreamRuns =
-                "No initialize key in DCS, and this standby's upstream (%s) is running: not registering. Start the agent there, or compare"
-                                .formatted(where)
-                        + " its DCS address with this node's. If that server should no longer be a primary, stop it";
+        String upstreamRuns = ("No initialize key in DCS, and this standby's upstream (%s) is running:"
+                                + " not registering. Start the agent there, or compare")
+                        .formatted(where)
+                + " its DCS address with this node's. If that server should no longer be a primary, stop it";
         if (s.postgres().isStreaming()) {
             return s.waitBecause(upstreamRuns);
         }
@@ -179,7 +182,8 @@ final class Registration {
         if (probe.isEmpty()) {
             return s.start(
                     new Action.ProbeUpstream(upstream.get()),
-                    "No initialize key in DCS: checking whether this standby's upstream (%s) is running before registering"
+                    ("No initialize key in DCS:"
+                                    + " checking whether this standby's upstream (%s) is running before registering")
                             .formatted(where));
         }
         return probe.get().phase() == TaskView.Phase.DONE ? s.waitBecause(upstreamRuns) : Optional.empty();

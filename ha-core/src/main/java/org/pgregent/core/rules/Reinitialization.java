@@ -11,7 +11,9 @@ import org.pgregent.core.model.NodeRequest.Submitted;
 import org.pgregent.core.model.TaskKind;
 import org.pgregent.core.model.Upstream;
 
-/** Implements {@code regentctl reinit}, allowed only if there is a server to clone and this node cannot accept writes. */
+/**
+ * Implements {@code regentctl reinit}, allowed only if there is a server to clone and this node cannot accept writes.
+ */
 final class Reinitialization {
 
     private static final String NO_LEADER = "Cluster has no leader, can not reinitialize";

@@ -95,7 +95,8 @@ final class RestartAsLeader {
                 && s.memory().failure(TaskKind.STOP).isPresent()
                 && isUnresponsiveForLong(s);
         Supplier<Optional<Decision>> letLeaseExpire = () -> s.thenSoon(
-                "PostgreSQL does not respond and cannot be killed, which suggests a disk failure: letting the lease expire, so that another member can take over"
+                "PostgreSQL does not respond and cannot be killed, which suggests a disk failure:"
+                        + " letting the lease expire, so that another member can take over"
                         + s.lastFailure(TaskKind.STOP),
                 s.memory().with(s.memory().leader().lettingLeaseExpire()),
                 Duration.ofSeconds(1));
@@ -110,8 +111,9 @@ final class RestartAsLeader {
     }
 
     /**
-     * Returns how much longer the leader waits for its PostgreSQL before another member may take over. The rollback of a
-     * handover has its own time, even if primary_start_timeout is zero, because only this node is known to have all WAL.
+     * Returns how much longer the leader waits for its PostgreSQL before another member may take over. The rollback of
+     * a handover has its own time, even if primary_start_timeout is zero, because only this node is known to have all
+     * WAL.
      */
     static Duration timeLeftToStart(Situation s) {
         return s.plannedStop()
@@ -141,7 +143,9 @@ final class RestartAsLeader {
                         s,
                         () -> s.start(
                                 new Action.StopPostgres(true),
-                                "PostgreSQL has not responded or sent WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
+                                ("PostgreSQL has not responded or sent WAL for %d s, longer than"
+                                                + " primary_start_timeout: stopping it,"
+                                                + " so that another member can take over")
                                         .formatted(unresponsiveFor(s).toSeconds()),
                                 s.abandoningStop()))
                 : Optional.empty();
@@ -262,8 +266,8 @@ final class RestartAsLeader {
     }
 
     /**
-     * Fails over from a primary that answers queries but cannot write WAL. Its processes may be unable to exit, so the lease
-     * is left to expire unless they do.
+     * Fails over from a primary that answers queries but cannot write WAL. Its processes may be unable to exit, so the
+     * lease is left to expire unless they do.
      */
     static Optional<Decision> diskHangs(Situation s) {
         Duration limit = Collections.max(List.of(s.settings().primaryStartTimeout(), STUCK_MIN));
@@ -276,7 +280,9 @@ final class RestartAsLeader {
                         s,
                         () -> s.start(
                                 new Action.StopPostgres(true),
-                                "PostgreSQL has been unable to write WAL for %d s, longer than primary_start_timeout: stopping it, so that another member can take over"
+                                ("PostgreSQL has been unable to write WAL for %d s, longer than"
+                                                + " primary_start_timeout: stopping it,"
+                                                + " so that another member can take over")
                                         .formatted(stuck.toSeconds()),
                                 s.abandoningStop().with(s.memory().leader().lettingLeaseExpire()))));
     }

@@ -255,7 +255,8 @@ final class Restarts {
         Optional<Decision> lost = awaitsPromotion ? ElectionRecheck.releaseUnlessStillWinner(s) : Optional.empty();
         return lost.or(() -> s.start(
                 new Action.RestartReplica(upstream(s), Optional.empty()),
-                "restarting as a secondary, because replay has paused on parameters that are lower than on the primary: "
+                "restarting as a secondary, because replay has paused"
+                        + " on parameters that are lower than on the primary: "
                         + lowSettings.get(),
                 next));
     }

@@ -71,7 +71,8 @@ public final class RuleBook {
                             "after a restart of the agent or a change of ttl, the leader key is moved to the new lease",
                             LeaderKey::moveToCurrentLease),
                     rule(
-                            "the leader renews its lease, extends the guard's deadline, and updates the /status and /history keys",
+                            "the leader renews its lease, extends the guard's deadline,"
+                                    + " and updates the /status and /history keys",
                             LeaderKey::renew),
                     rule(
                             "the primary keeps the member list in the /failsafe key up to date",
@@ -117,7 +118,8 @@ public final class RuleBook {
                     rule("cancel a reinit if the cluster has lost its leader", Reinitialization::cancelWithoutLeader),
                     rule("a restart was requested: restart PostgreSQL", Restarts::handleRequest),
                     rule(
-                                    "a failover was requested while the leader's PostgreSQL is down or hanging: step down immediately",
+                                    "a failover was requested while the leader's"
+                                            + " PostgreSQL is down or hanging: step down immediately",
                                     FailoverWithoutPrimary::requested)
                             .notInPause(),
                     rule(
@@ -141,7 +143,8 @@ public final class RuleBook {
                     rule("after initdb: write the initialize key and acquire the leader key", Bootstrap::afterInitDb)
                             .notInPause(),
                     rule(
-                                    "the initialize key is missing: a node that belonged to the cluster writes it again",
+                                    "the initialize key is missing:"
+                                            + " a node that belonged to the cluster writes it again",
                                     Registration::registerAgain)
                             .withRemedy(Remedies.REGISTRATION)),
             ruleGroup(
@@ -170,7 +173,8 @@ public final class RuleBook {
                                     Shutdown::finishExternalShutdown)
                             .notInPause(),
                     rule(
-                                    "the leader's PostgreSQL is down or unresponsive: restart it, or release the leader key",
+                                    "the leader's PostgreSQL is down or unresponsive:"
+                                            + " restart it, or release the leader key",
                                     RestartAsLeader::restartOrStepDown)
                             .withRemedy(Remedies.LEADER_START)
                             .notInPause(),
@@ -186,14 +190,16 @@ public final class RuleBook {
                                     Recovery::startForElection)
                             .withRemedy(Remedies.STANDBY_START),
                     rule(
-                                    "replay has paused because max_connections or a similar parameter is too low: restart with the primary's value",
+                                    "replay has paused because max_connections or a similar"
+                                            + " parameter is too low: restart with the primary's value",
                                     Restarts::restartForReplay)
                             .notInPause()),
             ruleGroup(
                     "Failsafe mode: another node may be primary without the leader key",
                     always -> true,
                     rule(
-                                    "a standby is not promoted if it has accepted a failsafe request or is not in the /failsafe key",
+                                    "a standby is not promoted if it has accepted a"
+                                            + " failsafe request or is not in the /failsafe key",
                                     FailsafeMember::preventPromotion)
                             .withRemedy(Remedies.FAILSAFE)),
             ruleGroup(
@@ -211,7 +217,8 @@ public final class RuleBook {
                     rule("a standby that holds the leader key is promoted", Promotion::promote)
                             .withRemedy(Remedies.PROMOTION),
                     rule(
-                            "a new leader writes missing initialize and config keys to the DCS, and a new primary runs a checkpoint",
+                            "a new leader writes missing initialize and config keys to the DCS,"
+                                    + " and a new primary runs a checkpoint",
                             Promotion::writeMissingKeys),
                     rule(
                             "a switchover or failover was requested: check the candidates and stop the primary",
@@ -250,7 +257,8 @@ public final class RuleBook {
                             "strict mode: a standby checks that its checkpointer has loaded synchronous_standby_names",
                             SyncStandby::checkCheckpointer),
                     rule(
-                                    "a standby copies missing logical slots from the primary, and restarts to load them",
+                                    "a standby copies missing logical slots from the primary,"
+                                            + " and restarts to load them",
                                     Housekeeping::copySlots)
                             .notInPause(),
                     rule(

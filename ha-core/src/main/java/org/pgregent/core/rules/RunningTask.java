@@ -48,7 +48,8 @@ final class RunningTask {
                 cancelIf(
                         s,
                         s.cluster().systemId().isPresent(),
-                        "another node has registered an existing cluster: canceling the bootstrap, to join that cluster instead");
+                        "another node has registered an existing cluster:"
+                                + " canceling the bootstrap, to join that cluster instead");
             case CRASH_RECOVERY ->
                 s.anotherLeads()
                         ? s.then(
@@ -59,7 +60,8 @@ final class RunningTask {
                 cancelIf(
                         s,
                         leadsAsPrimary,
-                        "the standby cluster is being promoted: canceling the clone, so that a member with data can take over");
+                        "the standby cluster is being promoted:"
+                                + " canceling the clone, so that a member with data can take over");
             case FETCH_SLOTS ->
                 cancelIf(
                         s,
@@ -98,8 +100,8 @@ final class RunningTask {
     }
 
     /**
-     * After one ttl, the later rules run despite a task that hangs while PostgreSQL is down, so that the leader key can be
-     * released, and despite a checkpoint that delays a requested failover.
+     * After one ttl, the later rules run despite a task that hangs while PostgreSQL is down, so that the leader key can
+     * be released, and despite a checkpoint that delays a requested failover.
      */
     private static boolean isOverdue(Situation s, TaskView task) {
         boolean hangs =
@@ -121,7 +123,8 @@ final class RunningTask {
         return delayed && s.postgres().isReplica() && s.nobodyLeads() && !s.paused()
                 ? s.then(
                         new Action.CancelTask(),
-                        "there is no leader: canceling the delayed restart, so that this standby can take part in the election")
+                        "there is no leader: canceling the delayed restart,"
+                                + " so that this standby can take part in the election")
                 : Optional.empty();
     }
 }

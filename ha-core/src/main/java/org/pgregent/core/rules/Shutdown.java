@@ -24,8 +24,9 @@ import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
 /**
- * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL or, in asynchronous mode, is within maximum_lag_on_failover.
- * Otherwise the key stays until its lease expires, so that this node continues as primary if it returns in time.
+ * The rules for agent shutdown. After PostgreSQL has stopped, the leader key is released only if a member has all WAL
+ * or, in asynchronous mode, is within maximum_lag_on_failover. Otherwise the key stays until its lease expires, so that
+ * this node continues as primary if it returns in time.
  */
 final class Shutdown {
 
@@ -79,7 +80,8 @@ final class Shutdown {
                         && s.memory().failure(TaskKind.STOP).isEmpty()
                 ? s.start(
                         new Action.StopPostgres(false),
-                        "PostgreSQL is shutting down although the agent did not request it: switching to a fast shutdown")
+                        "PostgreSQL is shutting down although the agent did not request it:"
+                                + " switching to a fast shutdown")
                 : Optional.empty();
     }
 
@@ -111,7 +113,8 @@ final class Shutdown {
         }
         if (failed == 0 && isWithoutStandbyYet(s)) {
             return s.waitBecause(
-                    "agent shutdown: PostgreSQL has just started: waiting for a standby to connect, so that it can receive the last WAL",
+                    "agent shutdown: PostgreSQL has just started:"
+                            + " waiting for a standby to connect, so that it can receive the last WAL",
                     Duration.ofMillis(100));
         }
         return StopSteps.advance(
@@ -238,7 +241,8 @@ final class Shutdown {
         }
         return s.then(
                 new Action.Exit(0, "Leader key is not deleted and will expire with its lease: " + why),
-                "agent shutdown: %s: keeping the leader key until its lease expires, because only this node is known to have all WAL"
+                ("agent shutdown: %s: keeping the leader key until its lease expires,"
+                                + " because only this node is known to have all WAL")
                         .formatted(why));
     }
 }

@@ -120,7 +120,9 @@ final class SlotPlanner {
         return positions;
     }
 
-    /** Returns the fields of the /status key from which standbys learn what to synchronize, and whether a copy is safe. */
+    /**
+     * Returns the fields of the /status key from which standbys learn what to synchronize, and whether a copy is safe.
+     */
     static Map<String, Object> logicalSlotFields(Situation s) {
         List<String> failover = s.postgres().slots().stream()
                 .filter(slot -> slot.isFailover() && !slot.temporary())
@@ -231,7 +233,9 @@ final class SlotPlanner {
                 .isPresent());
     }
 
-    /** Whether this slot's standby streams from this node, so that it needs the slot's WAL and xmin when it reconnects. */
+    /**
+     * Whether this slot's standby streams from this node, so that it needs the slot's WAL and xmin when it reconnects.
+     */
     private static boolean isSlotOfOwnStandby(Situation s, String slot) {
         return owner(s, slot).flatMap(member -> upstreamOf(s, member)).equals(Optional.of(s.me().value()));
     }

@@ -18,7 +18,9 @@ import org.pgregent.core.stop.Phase;
 import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
-/** Carries out the phases of a {@link PlannedStop}, as the tables in {@link Purpose} and {@link Interruption} prescribe. */
+/**
+ * Carries out the phases of a {@link PlannedStop}, as the tables in {@link Purpose} and {@link Interruption} prescribe.
+ */
 final class StopSteps {
 
     static final Duration SOON = Duration.ofMillis(50);
@@ -120,7 +122,8 @@ final class StopSteps {
     }
 
     /**
-     * Releases the leader key once a candidate has received the shutdown checkpoint, and queries the candidates until then.
+     * Releases the leader key once a candidate has received the shutdown checkpoint, and queries the candidates until
+     * then.
      *
      * @param answersSince from when on the candidates' answers count
      * @param giveUp returns a decision if the wait is over, given how long it has lasted

@@ -142,8 +142,8 @@ final class Successor {
         boolean covered = s.settings().sync().stopTimeout().isPresent()
                 && s.sync().filter(sync -> sync.voters().size() > sync.quorum()).isPresent();
         return covered
-                ? s.releaseKey(
-                        "PostgreSQL did not shut down within primary_stop_timeout: releasing the leader key, so that a synchronous standby can take over")
+                ? s.releaseKey("PostgreSQL did not shut down within primary_stop_timeout:"
+                        + " releasing the leader key, so that a synchronous standby can take over")
                 : Optional.empty();
     }
 
@@ -162,7 +162,8 @@ final class Successor {
     }
 
     /**
-     * Returns whether the peer has received the old primary's last WAL record, the shutdown checkpoint. Its position is then just past that record's start. A peer that is much further ahead must be on another timeline.
+     * Returns whether the peer has received the old primary's last WAL record, the shutdown checkpoint. Its position is
+     * then just past that record's start. A peer that is much further ahead must be on another timeline.
      */
     private static boolean hasAllWal(PeerAnswer peer, Control control) {
         return Eligibility.checkAvailability(Candidate.of(peer)).isEmpty()

@@ -128,7 +128,8 @@ final class SyncLeader {
 
     /**
      * A new clone must be marked as caught up before it becomes the only member of the /sync key, or no node could be
-     * elected after a crash. It leaves the key before that, so that it cannot vote without the commits that it confirmed.
+     * elected after a crash. It leaves the key before that, so that it cannot vote without the commits that it
+     * confirmed.
      */
     private static Optional<Decision> claimAlone(Situation s, SyncView sync) {
         String why = "manual failover to a node that may lack acknowledged commits";
@@ -199,7 +200,8 @@ final class SyncLeader {
             return write(
                     s,
                     trusted,
-                    "a foreign replication connection may have confirmed commits under the name of a synchronous standby");
+                    "a foreign replication connection may have confirmed"
+                            + " commits under the name of a synchronous standby");
         }
         if (!s.memory().sync().isSettled(s)) {
             return write(
@@ -248,7 +250,9 @@ final class SyncLeader {
             if (!pids.isEmpty() && !justTerminated) {
                 return s.start(
                         new Action.TerminateSenders(pids),
-                        "a foreign replication connection has the name of member %s and could confirm commits in its place: terminating the connection; give that client another application_name"
+                        ("a foreign replication connection has the name of member"
+                                        + " %s and could confirm commits in its place:"
+                                        + " terminating the connection; give that client another application_name")
                                 .formatted(member.name()),
                         s.memory().with(s.memory().sync().misusing(s, member.name())));
             }
@@ -359,8 +363,8 @@ final class SyncLeader {
         String awaited = "Waiting for " + (named.isEmpty() ? "any standby" : named);
         boolean held = s.postgres().sync().clientsHeld();
         if (SyncStandbySelector.wanted(s, s.sync().get()).isEmpty()) {
-            String warning =
-                    "No active replication connections from Patroni members and synchronous_mode_strict is requested. Commits will be delayed. ";
+            String warning = "No active replication connections from Patroni members and"
+                    + " synchronous_mode_strict is requested. Commits will be delayed. ";
             return s.waitBecause(warning + awaited + (held ? " before clients are admitted" : ""), RunningTask.SOON)
                     .map(decision -> decision.withWarning(decision.because()));
         }

@@ -34,7 +34,8 @@ final class SyncStandby {
                     : s.then(
                             new Action.ProbeMembers(
                                     List.of(s.leaderMember().orElseThrow().name())),
-                            "a cloned node must catch up before it counts as a synchronous standby: querying the leader's WAL position at "
+                            "a cloned node must catch up before it counts as a synchronous standby:"
+                                    + " querying the leader's WAL position at "
                                     + s.leaderMember()
                                             .flatMap(MemberView::apiUrl)
                                             .orElse("an unknown address"));
@@ -76,8 +77,8 @@ final class SyncStandby {
 
     /**
      * Delays a requested stop until the leader has removed this standby from the /sync key, so that commits do not wait
-     * for a stopped standby. Meanwhile the member key carries the tag nosync. While a generation starts, the leader waits
-     * for this standby instead.
+     * for a stopped standby. Meanwhile the member key carries the tag nosync. While a generation starts, the leader
+     * waits for this standby instead.
      */
     static Optional<Decision> awaitRelease(Situation s, Memory next) {
         boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent()

@@ -29,8 +29,8 @@ import org.pgregent.core.stop.Interruption;
 
 /**
  * Finds out which places in the rules have decided an HA cycle. A place is a call of a method of {@link Situation} that
- * returns a decision. This class loader runs a copy of the code in which each such call reports itself. A decision that is
- * built but then discarded does not count, which is why line coverage would not do.
+ * returns a decision. This class loader runs a copy of the code in which each such call reports itself. A decision that
+ * is built but then discarded does not count, which is why line coverage would not do.
  */
 public final class DecisionSites extends ClassLoader {
 

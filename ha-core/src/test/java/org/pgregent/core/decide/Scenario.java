@@ -122,7 +122,8 @@ import org.pgregent.core.stop.Purpose;
  * failsafe key=n1,n2             see {@link FailsafeTokens}
  * </pre>
  *
- * <p>{@link SyncTokens} describes the tokens for synchronous replication, and {@link GenerationTokens} those for restores and upgrades.
+ * <p>{@link SyncTokens} describes the tokens for synchronous replication, and {@link GenerationTokens} those for
+ * restores and upgrades.
  */
 final class Scenario {
 
@@ -531,8 +532,8 @@ final class Scenario {
 
     /**
      * Parses the operator's request from a token such as {@code request=restart/role:replica}. The request kinds are
-     * {@code restart}, {@code schedule-restart} (a restart scheduled in an hour), {@code cancel-restart} (cancels the scheduled
-     * restart) and {@code reinit} (also as {@code reinit/force} or {@code reinit/from_leader}).
+     * {@code restart}, {@code schedule-restart} (a restart scheduled in an hour), {@code cancel-restart} (cancels the
+     * scheduled restart) and {@code reinit} (also as {@code reinit/force} or {@code reinit/from_leader}).
      */
     private List<NodeRequest.Submitted> requests() {
         return node.get("request").stream()

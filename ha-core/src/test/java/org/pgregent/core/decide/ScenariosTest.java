@@ -27,7 +27,10 @@ class ScenariosTest {
     private static final Decider DECIDER = new Decider(RuleBook.RULES);
 
     record ScenarioCase(Path file, int line, List<String> comment, List<String> situation, String answer) {
-        /** A line {@code without TEXT} leaves out the rule that begins so, to reach a check that only backs that rule up. */
+        /**
+         * A line {@code without TEXT} leaves out the rule that begins so, to reach a check that only backs that rule
+         * up.
+         */
         Decision decide() {
             Decider decider = new Decider(RuleBook.RULES.stream()
                     .filter(rule ->

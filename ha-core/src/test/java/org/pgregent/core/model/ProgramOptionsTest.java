@@ -46,7 +46,8 @@ class ProgramOptionsTest {
         assertThat(options.accepted()).containsExactly("no-sync");
         assertThat(options.refused())
                 .containsExactly(
-                        "postgresql.basebackup has 'pgdata', which is reserved for the agent or would interfere with it",
+                        "postgresql.basebackup has 'pgdata',"
+                                + " which is reserved for the agent or would interfere with it",
                         "postgresql.basebackup has 'host', which is reserved for the agent or would interfere with it");
     }
 

@@ -150,8 +150,10 @@ class SettingsTest {
                 .containsExactly(
                         "Invalid permanent replication slot name 'Barman' in slots; it is not created."
                                 + " Use 1 to 63 of the characters a-z, 0-9 and _.",
-                        "Bad value for slot 'a' in slots: 1; it is not created. Write a: {type: physical}, or {type: logical, database: NAME, plugin: NAME}.",
-                        "Bad value for slot 'b' in slots: {plugin=x}; it is not created. Write b: {type: physical}, or {type: logical, database: NAME, plugin: NAME}.");
+                        "Bad value for slot 'a' in slots: 1; it is not created. Write a:"
+                                + " {type: physical}, or {type: logical, database: NAME, plugin: NAME}.",
+                        "Bad value for slot 'b' in slots: {plugin=x}; it is not created. Write b:"
+                                + " {type: physical}, or {type: logical, database: NAME, plugin: NAME}.");
         assertThat(s.permanentSlots().physical()).isEmpty();
         assertThat(s.permanentSlots().untouched()).contains("a");
 

@@ -1,6 +1,8 @@
 package org.pgregent.core.sim;
 
-/** Detects an agent whose HA cycles follow each other without a pause, which would keep a processor and the DCS busy. */
+/**
+ * Detects an agent whose HA cycles follow each other without a pause, which would keep a processor and the DCS busy.
+ */
 final class CycleRate {
 
     private static final int WINDOW_SECONDS = 10;

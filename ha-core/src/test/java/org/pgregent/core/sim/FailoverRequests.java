@@ -52,7 +52,9 @@ final class FailoverRequests {
     /** The node that last acquired the leader key, if a request named it as the candidate at that time. */
     private Optional<SimNode> requestedLeader = Optional.empty();
 
-    /** The node that last acquired the leader key, if it did so outside a pause for a switchover without a candidate. */
+    /**
+     * The node that last acquired the leader key, if it did so outside a pause for a switchover without a candidate.
+     */
     private Optional<SimNode> switchoverWinner = Optional.empty();
 
     private boolean acceptsNextLoss;
@@ -92,7 +94,8 @@ final class FailoverRequests {
 
     /**
      * Returns whether {@code node} may be promoted although {@code other} has more WAL. That is allowed if a request
-     * names {@code node} as the candidate or {@code other} as the leader to replace. A candidate that has acquired the leader key remains the operator's choice, however long its promotion takes.
+     * names {@code node} as the candidate or {@code other} as the leader to replace. A candidate that has acquired the
+     * leader key remains the operator's choice, however long its promotion takes.
      */
     boolean mayPassOver(SimNode node, SimNode other) {
         return named(node) || requestedLeader.equals(Optional.of(node)) || lately(leadersToReplace, other);
@@ -177,7 +180,8 @@ final class FailoverRequests {
 
     /**
      * Requests a failover to a random node while there is no leader. In maintenance mode the request is skipped if a
-     * primary may still be running, because the guard process would not stop that primary. The same holds if a node is not in the /failsafe key: the operator then vouches that no primary runs.
+     * primary may still be running, because the guard process would not stop that primary. The same holds if a node is
+     * not in the /failsafe key: the operator then vouches that no primary runs.
      */
     private void withoutLeader(SplittableRandom random) {
         boolean mayRun = cluster.nodes().stream().anyMatch(n -> n.postgres().isPrimaryOrBecoming());
@@ -196,8 +200,8 @@ final class FailoverRequests {
      * Requests a manual failover if a leader election in synchronous mode is stuck. Standbys that do not accept
      * connections yet cannot vote, and they receive no WAL until there is a leader. The simulated operator therefore
      * fails over to a node that logs "may lack acknowledged commits", and accepts the possible loss. It
-     * chooses the one with the most WAL: the former primary, as docs/failures.md advises. An expired request that is still
-     * in the /failover key is overwritten.
+     * chooses the one with the most WAL: the former primary, as docs/failures.md advises. An expired request that is
+     * still in the /failover key is overwritten.
      */
     void failOverIfVotersCannotOpen() {
         boolean expired = cluster.scheduler().now() - changedAt
@@ -423,7 +427,9 @@ final class FailoverRequests {
         return lately(forced, node);
     }
 
-    /** Returns whether an operator requested a failover to this node within three ttls, the longest delay of a write. */
+    /**
+     * Returns whether an operator requested a failover to this node within three ttls, the longest delay of a write.
+     */
     boolean wasForcedLately(SimNode node) {
         return failedOverTo(node)
                 || cluster.scheduler().now() - forced.getOrDefault(node.name(), -1000 * SECOND)

@@ -179,8 +179,8 @@ class FailsafeTest {
     }
 
     /**
-     * The candidate is then the only member of the /sync key, so no node could be elected if it stayed outside the /failsafe
-     * key. Seed 3001794 once found this.
+     * The candidate is then the only member of the /sync key, so no node could be elected if it stayed outside the
+     * /failsafe key. Seed 3001794 once found this.
      */
     @Test
     void anUnlistedCandidateThatFailsDuringItsPromotionCanBeElectedLater() {
@@ -252,7 +252,8 @@ class FailsafeTest {
 
     /**
      * The DCS loses its data. The primary acquires the leader key with a new lease, whose first
-     * renewal times out. The guard must still get the new deadline, or it would kill the healthy primary at the old one.
+     * renewal times out. The guard must still get the new deadline, or it would kill the healthy primary at the old
+     * one.
      */
     @Test
     void theGuardGetsTheDeadlineOfANewLeaseAlthoughItsRenewalFails() {
@@ -270,7 +271,10 @@ class FailsafeTest {
         cutOffAfter(() -> cluster.operator().changeTtl(20), "requesting a new lease");
     }
 
-    /** Cuts the primary off at each of the DCS requests that follow a decision. An invariant fails if the guard has to stop it. */
+    /**
+     * Cuts the primary off at each of the DCS requests that follow a decision. An invariant fails if the guard has to
+     * stop it.
+     */
     private void cutOffAfter(Runnable change, String decision) {
         IntStream.range(0, 16)
                 .forEach(millis -> runScenario(Setup.quiet(SEED, MODE, 40, 4, 8, 0), Mutant.NONE, () -> {

@@ -235,7 +235,8 @@ final class Faults {
     /**
      * Crashes the agent and restarts it within 3 s.
      *
-     * @param dcsCutNanos the time in nanoseconds for which the new agent cannot reach the DCS, or zero for a random choice
+     * @param dcsCutNanos the time in nanoseconds for which the new agent cannot reach the DCS, or zero for a random
+     *     choice
      */
     void crashBriefly(SimNode node, long dcsCutNanos) {
         if (node.guard().canFence()) {

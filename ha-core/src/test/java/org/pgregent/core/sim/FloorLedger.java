@@ -8,7 +8,10 @@ import java.util.regex.Pattern;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.sim.Branch.Point;
 
-/** Records the floors that the primaries publish, as points of the real WAL, and checks that the commits below them survive. */
+/**
+ * Records the floors that the primaries publish, as points of the real WAL, and checks that the commits below them
+ * survive.
+ */
 final class FloorLedger {
 
     private static final Pattern FLOOR = Pattern.compile("\"(\\d+)\":\\{\"(a?)synchronous\":\"([^\"]+)\"");

@@ -111,8 +111,8 @@ record Invariant(String name, Function<SimCluster, Optional<String>> broken) {
      *
      * <p>There are four exceptions. In maintenance mode a primary deliberately keeps running without a lease. Before
      * the first leader there is no lease. For one ttl after the DCS lost its data or an operator deleted the leader
-     * key, the primary may reacquire the key if no other node holds it; one renewal can extend that time. In failsafe mode the acceptances of all members
-     * in the /failsafe key replace the lease.
+     * key, the primary may reacquire the key if no other node holds it; one renewal can extend that time. In failsafe
+     * mode the acceptances of all members in the /failsafe key replace the lease.
      */
     private static Optional<String> writableWithoutLease(SimCluster cluster) {
         for (SimNode node : cluster.nodes()) {

@@ -366,8 +366,8 @@ class KnownBugsTest {
     }
 
     /**
-     * Returns a factory of deliberately faulty agents, in which the decision rule named {@code description} receives its
-     * input as falsified by {@code falsify}.
+     * Returns a factory of deliberately faulty agents, in which the decision rule named {@code description} receives
+     * its input as falsified by {@code falsify}.
      */
     private static SimAgent.Factory changing(String description, Function<Situation, Situation> falsify) {
         return (local, ports) -> new RealAgent(MutantAgents.withRules(

@@ -350,7 +350,8 @@ final class Ledger {
             cluster.violated(
                     Invariant.DATA_KEPT,
                     node.name()
-                            + " removed its data directory although neither an operator nor the configuration requested it");
+                            + " removed its data directory although neither"
+                            + " an operator nor the configuration requested it");
         }
         if (hadLeader && pg.dataDir == DataDir.PRESENT && pg.systemId.equals(clusterId)) {
             boolean last = !cluster.otherSite().isPrimary()

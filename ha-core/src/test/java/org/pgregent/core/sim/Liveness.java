@@ -146,7 +146,8 @@ final class Liveness {
                 .findFirst()
                 .ifPresent(node -> cluster.violated(
                         Invariant.LEADER_IN_TIME,
-                        "there is no primary %d s after the last fault and %d s after the last primary stopped; %s reports: %s"
+                        ("there is no primary %d s after the last fault and"
+                                        + " %d s after the last primary stopped; %s reports: %s")
                                 .formatted(
                                         (now - disturbedAt) / SECOND,
                                         (now - primaryAt) / SECOND,

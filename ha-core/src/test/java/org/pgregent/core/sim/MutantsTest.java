@@ -83,7 +83,9 @@ class MutantsTest {
                 : simulation.nodes(3).focusedOn(faults, Duration.ofSeconds(needsQuietPeriods ? 120 : 10));
     }
 
-    /** Most mutants are detected by their first seed, so bin/test runs several mutants in parallel, and not their seeds. */
+    /**
+     * Most mutants are detected by their first seed, so bin/test runs several mutants in parallel, and not their seeds.
+     */
     private static void find(Mutant mutant) throws IOException {
         TreeSet<String> others = new TreeSet<>();
         List<String> hints = hints(mutant);

@@ -171,7 +171,9 @@ final class OtherSite {
         enter(Phase.AWAY, random.nextLong(200 * SECOND));
     }
 
-    /** Returns why the operator does not promote the cluster yet. A node that reads an archive need only not diverge. */
+    /**
+     * Returns why the operator does not promote the cluster yet. A node that reads an archive need only not diverge.
+     */
     private Optional<String> problem() {
         if (standbyLeader().isEmpty()) {
             return Optional.of("there is no standby leader");

@@ -305,12 +305,11 @@ final class RuleMutants {
                         "ignores-the-candidate",
                         Invariant.REQUESTED_CANDIDATE_LEADS,
                         "a normal election decides although an operator requested a candidate",
-                        (local, p) -> new RealAgent(
-                                MutantAgents.withRules(
-                                        local,
-                                        p,
-                                        without(
-                                                "a switchover or failover was requested: its candidate acquires the leader key")))),
+                        (local, p) -> new RealAgent(MutantAgents.withRules(
+                                local,
+                                p,
+                                without("a switchover or failover was requested:"
+                                        + " its candidate acquires the leader key")))),
                 new Mutant(
                         "unchecked-failover-in-pause",
                         Invariant.ONE_PRIMARY,

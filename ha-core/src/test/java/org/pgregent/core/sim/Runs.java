@@ -8,7 +8,10 @@ import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import java.util.function.Predicate;
 
-/** Runs many seeds, a few in parallel. Each simulation uses one core at most, because only one of its threads runs at a time. */
+/**
+ * Runs many seeds, a few in parallel. Each simulation uses one core at most, because only one of its threads runs at a
+ * time.
+ */
 final class Runs {
 
     private final int jobs;

@@ -22,8 +22,8 @@ final class Setbacks {
     private static final long SECOND = 1_000_000_000L;
 
     /**
-     * Commits above the last floor may be lost, and so may those of which no copy is left. The lost WAL may hold a promotion
-     * or a slot's position. An election may have to wait for the node with the commits.
+     * Commits above the last floor may be lost, and so may those of which no copy is left. The lost WAL may hold a
+     * promotion or a slot's position. An election may have to wait for the node with the commits.
      */
     private static final Set<String> LOST_WAL = Set.of(
             Invariant.SYNC_KEPT,
@@ -293,7 +293,9 @@ final class Setbacks {
         cluster.scheduler().after(3 * ttl(), this::intervene);
     }
 
-    /** In any other run, a node that keeps its commits has refused an ordinary rejoin, and the cluster does not recover. */
+    /**
+     * In any other run, a node that keeps its commits has refused an ordinary rejoin, and the cluster does not recover.
+     */
     private void reinitializeKeptNodes() {
         if (happened
                 || cluster.otherSite().isMoving()

@@ -67,7 +67,10 @@ record Setup(
      */
     private static final int[][] SHORT_TIMES = {{4, 1, 1}, {5, 1, 1}, {8, 2, 2}, {12, 1, 5}};
 
-    /** With commits of this size, a standby that is cut off for seven seconds lags more than {@code maximum_lag_on_failover}. */
+    /**
+     * With commits of this size, a standby that is cut off for seven seconds lags more than {@code
+     * maximum_lag_on_failover}.
+     */
     private static final long LARGE_COMMIT = 16_384;
 
     private static final int[] SLACK_MILLIS = {0, 10_000, 500, 1000, 2000};
@@ -304,7 +307,9 @@ record Setup(
         return Duration.ofMillis(Math.min(byLease, retryTimeout.toMillis() * 2 / 5));
     }
 
-    /** Returns the shortest ttl that the operator sets. It is well above the slack by which a lease may expire early. */
+    /**
+     * Returns the shortest ttl that the operator sets. It is well above the slack by which a lease may expire early.
+     */
     Duration shortestChangedTtl() {
         return Duration.ofSeconds(Math.max(shortestTtl().toSeconds(), 2 * slack.toSeconds()));
     }

@@ -87,8 +87,9 @@ class ShortLeaseTest {
     }
 
     /**
-     * The guard is armed for a ttl of 30 s, but the restarted agent begins with an outdated ttl of 5 s. It cannot take the deleted
-     * leader key, so it must stop PostgreSQL with the margin of the longer ttl. Regression test for seed 1242003865.
+     * The guard is armed for a ttl of 30 s, but the restarted agent begins with an outdated ttl of 5 s. It cannot take
+     * the deleted leader key, so it must stop PostgreSQL with the margin of the longer ttl. Regression test for seed
+     * 1242003865.
      */
     @Test
     void anAgentWithAnOutdatedTtlStopsAnAdoptedPrimaryBeforeItsGuard() {

@@ -281,8 +281,8 @@ final class SimDcsServer {
     /**
      * Grants a lease to the machine {@code owner}.
      *
-     * <p>If {@code resumesLeases} is true, leases behave like ZooKeeper sessions: a machine's new connection receives the
-     * machine's existing lease, even if it requests a different ttl, and the DCS ignores the older connections from
+     * <p>If {@code resumesLeases} is true, leases behave like ZooKeeper sessions: a machine's new connection receives
+     * the machine's existing lease, even if it requests a different ttl, and the DCS ignores the older connections from
      * then on. A connection that has received a lease before and now requests a different ttl gets a new lease.
      *
      * @param hadLease whether this connection has already received a lease

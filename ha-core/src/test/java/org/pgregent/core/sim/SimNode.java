@@ -148,7 +148,8 @@ final class SimNode {
      * Returns whether the reason for the agent's last decision contains {@code text}.
      *
      * <p>An agent that loses a leader election keeps querying the other members, and meanwhile its reason only says
-     * that it waits for their answers. In that case, and for up to 5 s, this method searches the reason why the agent lost the election instead.
+     * that it waits for their answers. In that case, and for up to 5 s, this method searches the reason why the agent
+     * lost the election instead.
      */
     boolean reports(String text) {
         boolean queriesAgain =

@@ -173,7 +173,8 @@ final class SimulateMain {
         }
         System.err.printf(
                 "%d seeds of %d simulated minutes passed in %.1f s (%.1f per second); %d events, %d leader changes,"
-                        + " %d of %d requested switchovers and failovers completed, %d requested restarts, %d requested reinits,"
+                        + " %d of %d requested switchovers and failovers completed,"
+                        + " %d requested restarts, %d requested reinits,"
                         + " %d nodes left on a duplicate timeline number%n",
                 sums[0],
                 options.minutes,

@@ -8,12 +8,12 @@ import java.util.Set;
 import java.util.function.UnaryOperator;
 
 /**
- * Runs one seed: the cluster forms, faults happen while the invariants are checked after every event, all faults end, and then
- * the cluster must be healthy again within a given time.
+ * Runs one seed: the cluster forms, faults happen while the invariants are checked after every event, all faults end,
+ * and then the cluster must be healthy again within a given time.
  *
  * <pre>{@code
- * Simulation.of(seed).nodes(3).during(Fault.covered(), Duration.ofMinutes(10)).converges(Duration.ofSeconds(180)).run();
- * }</pre>
+ * Simulation.of(seed).nodes(3).during(Fault.covered(),
+ * Duration.ofMinutes(10)).converges(Duration.ofSeconds(180)).run(); }</pre>
  */
 final class Simulation {
 
@@ -28,8 +28,8 @@ final class Simulation {
      * @param endedAt the simulated time at the end of the run
      * @param handOvers how often a leader released its key at an operator's request
      * @param handedOver how many of those handovers made another node the primary
-     * @param duplicateTimelineNodes the number of nodes that needed an operator at the end, because two promotions used the same
-     *     timeline number
+     * @param duplicateTimelineNodes the number of nodes that needed an operator at the end, because two promotions used
+     *     the same timeline number
      * @param restarted the number of restarts that were reported as successful
      * @param reinits the number of data directories that were reinitialized at an operator's request
      * @param rules the descriptions of the rules that made at least one decision

@@ -32,7 +32,9 @@ class SkippedCandidateTest {
         cluster.scheduler().close();
     }
 
-    /** An agent that cannot query its PostgreSQL reports no WAL position, so the other standbys must not wait for it. */
+    /**
+     * An agent that cannot query its PostgreSQL reports no WAL position, so the other standbys must not wait for it.
+     */
     @Test
     void aRequestedCandidateWhosePostgresDoesNotAnswerIsSkipped() {
         begin(Mutant.NONE);

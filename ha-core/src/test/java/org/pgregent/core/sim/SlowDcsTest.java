@@ -53,8 +53,8 @@ class SlowDcsTest {
     }
 
     /**
-     * The leader key is deleted during a renewal, so the guard keeps its deadline, and all later writes time out. The agent
-     * must stop PostgreSQL by that deadline, not by that of the lease. Regression test for seed 1243001473.
+     * The leader key is deleted during a renewal, so the guard keeps its deadline, and all later writes time out. The
+     * agent must stop PostgreSQL by that deadline, not by that of the lease. Regression test for seed 1243001473.
      */
     @Test
     void aPrimaryThatCannotRetakeItsDeletedKeyIsStoppedBeforeTheGuardActs() {

@@ -144,7 +144,8 @@ final class SyncGuarantee {
             cluster.violated(
                     Invariant.SYNC_ELECTS,
                     "if " + next.leader().name()
-                            + " fails during its promotion, the standbys that it removed from the /sync key cannot replace it");
+                            + " fails during its promotion, the standbys that"
+                            + " it removed from the /sync key cannot replace it");
         }
         key = Optional.of(next);
         check();

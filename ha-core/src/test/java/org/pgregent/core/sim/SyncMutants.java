@@ -142,7 +142,8 @@ final class SyncMutants {
                 Mutant.agent(
                         "sync-marker",
                         Invariant.SYNC_COVERS,
-                        "the LSN that a new standby must reach is taken before the change of synchronous_standby_names is effective",
+                        "the LSN that a new standby must reach is taken before"
+                                + " the change of synchronous_standby_names is effective",
                         (local, p) -> {
                             Lsn[] atTheChange = {Lsn.ZERO};
                             return agent(local, p, s -> Optional.empty(), s -> {

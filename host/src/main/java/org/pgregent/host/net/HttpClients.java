@@ -17,9 +17,9 @@ public final class HttpClients {
     private HttpClients() {}
 
     /**
-     * Returns a builder for a client that follows no redirect, which could take credentials elsewhere. It avoids HTTP/2, where all
-     * requests share one connection that the JDK keeps using even if it is dead. It ignores the JVM's proxy, which
-     * an application sets for its own requests.
+     * Returns a builder for a client that follows no redirect, which could take credentials elsewhere. It avoids
+     * HTTP/2, where all requests share one connection that the JDK keeps using even if it is dead. It ignores the JVM's
+     * proxy, which an application sets for its own requests.
      */
     public static HttpClient.Builder builder() {
         return HttpClient.newBuilder()

@@ -53,7 +53,8 @@ import picocli.CommandLine.Spec;
         sortOptions = false,
         usageHelpWidth = 120,
         description = {
-            "High availability for PostgreSQL. One agent runs with each server, and the agents elect a leader through a distributed configuration store (DCS).",
+            "High availability for PostgreSQL. One agent runs with each server,"
+                    + " and the agents elect a leader through a distributed configuration store (DCS).",
             ""
         },
         footer = {
@@ -88,7 +89,8 @@ import picocli.CommandLine.Spec;
             "      superuser: {username: postgres, password: ...}",
             "      replication: {username: replicator, password: ...}",
             "",
-            "Without an external DCS, the agents can run an embedded ZooKeeper (the same on every node, except for id):",
+            "Without an external DCS, the agents can run an embedded"
+                    + " ZooKeeper (the same on every node, except for id):",
             "  zookeeper:",
             "    embedded:",
             "      id: 1",
@@ -96,13 +98,18 @@ import picocli.CommandLine.Spec;
             "      secret: at-least-16-characters",
             "      servers: {1: '10.0.0.1:2888:3888:2181', 2: '10.0.0.2:2888:3888:2181', 3: '10.0.0.3:2888:3888:2181'}",
             "",
-            "With only two PostgreSQL hosts, add a witness as the third ZooKeeper server. Omit its postgresql section and set:",
+            "With only two PostgreSQL hosts, add a witness as the third ZooKeeper server."
+                    + " Omit its postgresql section and set:",
             "  regent: {witness: true}",
             "",
-            "Manage a cluster: bin/regentctl, or 'regent ctl': list, switchover, restart, edit-config ... (regent ctl --help).",
-            "Query a running agent: curl http://10.0.0.1:8008/cluster. On the agent's host, /regent/explain shows its last",
-            "decision and the reason. If started as root, the agent runs as the owner of the data directory, or as postgres.",
-            "On SIGTERM the agent stops PostgreSQL, hands over leadership and exits with code 0. On SIGHUP it reloads its",
+            "Manage a cluster: bin/regentctl, or 'regent ctl':"
+                    + " list, switchover, restart, edit-config ... (regent ctl --help).",
+            "Query a running agent: curl http://10.0.0.1:8008/cluster."
+                    + " On the agent's host, /regent/explain shows its last",
+            "decision and the reason. If started as root,"
+                    + " the agent runs as the owner of the data directory, or as postgres.",
+            "On SIGTERM the agent stops PostgreSQL,"
+                    + " hands over leadership and exits with code 0. On SIGHUP it reloads its",
             "configuration and logs a warning for settings that require a restart.",
             "",
             "Exit codes: 0 success, 1 configuration or other error, 2 invalid command line, 5 log lines were lost."
@@ -150,7 +157,8 @@ public final class Main implements Callable<Integer> {
                 names = "--validate-config",
                 description =
                         "Report all problems in the configuration, one per line with key, value, reason and remedy;"
-                                + " problems that depend on the current state of this host are marked (ignorable). Exits with 1 if there are problems.")
+                                + " problems that depend on the current state of this host are"
+                                + " marked (ignorable). Exits with 1 if there are problems.")
         private boolean validate;
 
         @Option(

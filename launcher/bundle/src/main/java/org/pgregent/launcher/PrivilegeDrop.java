@@ -97,8 +97,8 @@ final class PrivilegeDrop {
     }
 
     /**
-     * Reads the configuration. As root, it first rejects one that another account can modify or replace. Root creates and
-     * chowns directories and copies files as the configuration says, so that account could gain root privileges.
+     * Reads the configuration. As root, it first rejects one that another account can modify or replace. Root creates
+     * and chowns directories and copies files as the configuration says, so that account could gain root privileges.
      */
     static Document readConfiguration(Optional<Path> source, Map<String, String> environment)
             throws ConfigException, IOException {
@@ -162,10 +162,9 @@ final class PrivilegeDrop {
     private AsUser user() throws ConfigException, IOException, InterruptedException {
         String name = own.user().isPresent() ? own.user().get() : defaultUser();
         return AsUser.named(name)
-                .orElseThrow(
-                        () -> new ConfigException(
-                                "regent.user '" + name
-                                        + "' is not a user of this machine other than root, and PostgreSQL refuses to run as root: create the user or specify another one"));
+                .orElseThrow(() -> new ConfigException("regent.user '" + name
+                        + "' is not a user of this machine other than root, and PostgreSQL"
+                        + " refuses to run as root: create the user or specify another one"));
     }
 
     private String defaultUser() throws IOException, ConfigException {

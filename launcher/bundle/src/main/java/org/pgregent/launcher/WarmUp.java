@@ -50,8 +50,8 @@ final class WarmUp implements Callable<Integer> {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /**
-     * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. Its secret is
-     * random, because a local user who could write its /config would run programs as this user. It uses TLS for the
+     * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. Its secret
+     * is random, because a local user who could write its /config would run programs as this user. It uses TLS for the
      * same reason: a local user could take the quorum's port first, and answer in its place.
      */
     private static final String CONFIGURATION = """

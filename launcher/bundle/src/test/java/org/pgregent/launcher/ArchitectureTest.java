@@ -31,7 +31,9 @@ import org.pgregent.operations.provisioning.Authority;
 import org.pgregent.rest.RestApi;
 import org.pgregent.setup.InitCommand;
 
-/** Checks the dependencies of the modules above ha-core and the adapter. To allow a new dependency, add it here first. */
+/**
+ * Checks the dependencies of the modules above ha-core and the adapter. To allow a new dependency, add it here first.
+ */
 class ArchitectureTest {
 
     private static final JavaClasses ALL = modulesOf(

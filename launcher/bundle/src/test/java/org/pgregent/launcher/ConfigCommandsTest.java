@@ -137,7 +137,8 @@ class ConfigCommandsTest {
         assertThat(stderr().lines())
                 .containsExactlyInAnyOrder(
                         "scop is not a known key and is ignored: did you mean scope? (hint)",
-                        "PATRONI_SKOPE is not a known environment variable and is ignored: did you mean PATRONI_SCOPE? (hint)");
+                        "PATRONI_SKOPE is not a known environment variable and is ignored:"
+                                + " did you mean PATRONI_SCOPE? (hint)");
     }
 
     @Test
@@ -186,8 +187,8 @@ class ConfigCommandsTest {
                         .replace("bin_dir: " + directory + "/bin", "bin_name: {pg_rewind: pg_rewind_nobody_has}"));
         assertThat(commands(file, Map.of()).validate(true, false)).isEqualTo(1);
         assertThat(stderr())
-                .contains(
-                        "postgresql.bin_dir '' does not contain 'pg_rewind_nobody_has' in '$PATH': install the program");
+                .contains("postgresql.bin_dir '' does not contain 'pg_rewind_nobody_has' in '$PATH':"
+                        + " install the program");
     }
 
     @Test

@@ -139,8 +139,8 @@ final class ConfigReference {
     }
 
     private void table(List<Key> keys, String section, StringBuilder text) {
-        text.append(
-                "| Key | Type | Default | SIGHUP | Description | Environment variable |\n| --- | --- | --- | --- | --- | --- |\n");
+        text.append("| Key | Type | Default | SIGHUP | Description | Environment"
+                + " variable |\n| --- | --- | --- | --- | --- | --- |\n");
         for (Key key : keys) {
             text.append("| `")
                     .append(

@@ -39,14 +39,15 @@ class DcsSectionsTest {
                                 "zookeeper.embedded.secret has 5 characters; use at least 16")),
                 Arguments.of(
                         "zookeeper: {embedded: {id: 1, data_dir: /d, " + SERVERS + "}}",
-                        List.of(
-                                "zookeeper.embedded.secret is missing, though 192.0.2.1 can be reached from other hosts;")),
+                        List.of("zookeeper.embedded.secret is missing,"
+                                + " though 192.0.2.1 can be reached from other hosts;")),
                 Arguments.of(
                         "zookeeper: {embedded: {id: 1, data_dir: /d, servers: {1: '127.0.0.1:2888'}}}",
-                        List.of(
-                                "zookeeper.embedded.servers.1 is '127.0.0.1:2888': expected a host and three ports; use the format")),
+                        List.of("zookeeper.embedded.servers.1 is '127.0.0.1:2888':"
+                                + " expected a host and three ports; use the format")),
                 Arguments.of(
-                        "regent: {witness: true}\nzookeeper: {embedded: {id: 7, data_dir: /d, servers: {1: '127.0.0.1:1:2:3'}}}",
+                        "regent: {witness: true}\nzookeeper: {embedded: {id:"
+                                + " 7, data_dir: /d, servers: {1: '127.0.0.1:1:2:3'}}}",
                         List.of("zookeeper.embedded.id is 7, which is not among the servers [1]; add this ID to")),
                 Arguments.of("zookeeper: {use_ssl: true}", List.of("zookeeper.hosts is missing; list the servers as")),
                 Arguments.of(

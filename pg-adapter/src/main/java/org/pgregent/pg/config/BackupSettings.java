@@ -10,8 +10,8 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.host.StateEntry;
 
 /**
- * The section {@code postgresql.backup} of the dynamic configuration, which {@code regentctl backup enable} writes. Anyone can
- * read that configuration, so the repository's options are in a private file on each node.
+ * The section {@code postgresql.backup} of the dynamic configuration, which {@code regentctl backup enable} writes.
+ * Anyone can read that configuration, so the repository's options are in a private file on each node.
  *
  * @param id names that file
  * @param owner identifies this cluster to the repository. A cluster that is rebuilt from a backup has another

@@ -71,7 +71,9 @@ public final class ClientGate {
             String rules = withoutGate(Files.readString(file, StandardCharsets.ISO_8859_1));
             if (closed && !(Files.isWritable(file) && Files.isWritable(file.getParent()) && canAnalyze(rules))) {
                 LOG.warn(
-                        "synchronous_mode_strict: cannot block clients in {} (the file is read-only, or uses groups, patterns or includes). Until a standby has caught up, clients that bypass the /primary health check may read rows that a failover would lose",
+                        "synchronous_mode_strict: cannot block clients in {} (the file is read-only,"
+                                + " or uses groups, patterns or includes). Until a standby has caught up, clients"
+                                + " that bypass the /primary health check may read rows that a failover would lose",
                         file);
                 return;
             }

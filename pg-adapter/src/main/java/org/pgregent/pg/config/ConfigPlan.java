@@ -168,7 +168,9 @@ public record ConfigPlan(
     }
 
     /**
-     * Returns why another node's pg_hba.conf may require a cleartext password; empty if it certainly does not. Other nodes' rules are known only if they all come from the dynamic configuration. Local rules can differ between nodes: n1 may still use the method "password" after an operator has removed it on n2.
+     * Returns why another node's pg_hba.conf may require a cleartext password; empty if it certainly does not. Other
+     * nodes' rules are known only if they all come from the dynamic configuration. Local rules can differ between
+     * nodes: n1 may still use the method "password" after an operator has removed it on n2.
      */
     static Optional<String> clearTextElsewhere(PostgresSettings settings, PgConfig config) {
         // Role-specific rules may come from this node's local configuration, so they reveal nothing about other nodes.

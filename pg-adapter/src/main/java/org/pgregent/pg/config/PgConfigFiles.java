@@ -191,8 +191,8 @@ public final class PgConfigFiles {
     private boolean removeOverrides(PostgresSettings settings) throws IOException {
         boolean changed = RecoveryFiles.strip(dataDir, RecoveryFiles::isRecoveryParameter);
         if (settings.synchronous().isPresent() && RecoveryFiles.strip(dataDir, STANDBY_NAMES::equals)) {
-            LOG.warn(
-                    "synchronous_standby_names was set by ALTER SYSTEM: removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
+            LOG.warn("synchronous_standby_names was set by ALTER SYSTEM:"
+                    + " removed, because synchronous_mode manages it; use the tags nosync and sync_priority");
             changed = true;
         }
         return changed;
@@ -217,8 +217,10 @@ public final class PgConfigFiles {
                         .or(() -> ConfigPlan.clearTextElsewhere(settings, config));
         if (reason.isPresent() && !reason.equals(loggedCleartextReason)) {
             LOG.warn(
-                    "Passwords would be sent in cleartext to any program that takes over PostgreSQL's port and requests them, because {}."
-                            + " Use scram-sha-256 in the pg_hba.conf of every node; then set require_auth: '!password' for the"
+                    "Passwords would be sent in cleartext to any program that"
+                            + " takes over PostgreSQL's port and requests them, because {}."
+                            + " Use scram-sha-256 in the pg_hba.conf of every node;"
+                            + " then set require_auth: '!password' for the"
                             + " users under postgresql.authentication. To accept the risk, set require_auth: ''",
                     reason.get());
         }
@@ -386,8 +388,8 @@ public final class PgConfigFiles {
             if (former.isEmpty() || former.equals(withoutRecovery(plan.parameters())) && !otherRules) {
                 return Optional.empty();
             }
-            LOG.warn(
-                    "PostgreSQL did not start with its changed configuration; retrying with the configuration of its last successful start");
+            LOG.warn("PostgreSQL did not start with its changed configuration;"
+                    + " retrying with the configuration of its last successful start");
             SortedMap<String, String> commandLine = Gucs.reverted(plan.commandLine(), former);
             former.putAll(commandLine);
             AtomicFiles.write(conf.path(), render(plan.withParameters(former, commandLine), role), backups.mode());
@@ -450,7 +452,10 @@ public final class PgConfigFiles {
         return conf.values();
     }
 
-    /** Makes the next start as primary take synchronous_standby_names from the /sync key, which a new generation has rewritten. */
+    /**
+     * Makes the next start as primary take synchronous_standby_names from the /sync key, which a new generation has
+     * rewritten.
+     */
     public void forgetStandbyNames() throws IOException {
         if (value(STANDBY_NAMES).isPresent()) {
             AtomicFiles.write(

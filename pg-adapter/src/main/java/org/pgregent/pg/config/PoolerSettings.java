@@ -33,7 +33,10 @@ public record PoolerSettings(
 
     private static final String MAX_CLIENTS = "2000";
 
-    /** Only sizes and timeouts may be set, because PgBouncer's other settings decide who gets in and whether it can pause. */
+    /**
+     * Only sizes and timeouts may be set, because PgBouncer's other settings decide who gets in and whether it can
+     * pause.
+     */
     public static final List<String> PARAMETERS = List.of(
             "default_pool_size",
             "min_pool_size",

@@ -90,7 +90,8 @@ public final class Initdb {
         }
         if (passwords.users().superuser().password().isEmpty()) {
             LOG.warn(
-                    "postgresql.authentication.superuser has no password: {} keeps the rules from initdb, which admit no"
+                    "postgresql.authentication.superuser has no password:"
+                            + " {} keeps the rules from initdb, which admit no"
                             + " other node",
                     file);
             return;

@@ -154,9 +154,9 @@ public final class PgRewind {
                 long needed = neededOnDevice.getOrDefault(disk.getValue().device(), 0L);
                 long free = disk.getValue().usable();
                 if (needed > free) {
-                    throw new PostgresException(
-                            "pg_rewind needs %d MB on the file system of %s, but only %d MB are free. It was not run; free up disk space"
-                                    .formatted((needed >> 20) + 1, disk.getKey(), free >> 20));
+                    throw new PostgresException(("pg_rewind needs %d MB on the file system of %s,"
+                                    + " but only %d MB are free. It was not run; free up disk space")
+                            .formatted((needed >> 20) + 1, disk.getKey(), free >> 20));
                 }
             }
         } catch (SQLException | IOException | InvalidPathException e) {
@@ -215,7 +215,8 @@ public final class PgRewind {
         }
         if (!controlData.read(deadline).state().equals("in archive recovery")) {
             throw new PostgresException("pg_rewind was interrupted in " + config.dataDir()
-                    + ", so PostgreSQL cannot be started. pg_rewind runs again when there is a leader; alternatively, reinit this node. If a backup was"
+                    + ", so PostgreSQL cannot be started. pg_rewind runs again when there is a leader;"
+                    + " alternatively, reinit this node. If a backup was"
                     + " restored here since, delete " + dataDirectory.rewindMarker());
         }
         Commands.run(
@@ -304,7 +305,8 @@ public final class PgRewind {
             boolean done = "t"
                     .equals(LocalSql.text(
                             statement,
-                            "SELECT timeline_id = ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int"
+                            "SELECT timeline_id = ('x' || substr(pg_walfile_name(pg_current_wal_lsn()),"
+                                    + " 1, 8))::bit(32)::int"
                                     + " FROM pg_control_checkpoint()"));
             if (!done && "on".equals(LocalSql.text(statement, "SHOW is_superuser"))) {
                 statement.execute("CHECKPOINT");

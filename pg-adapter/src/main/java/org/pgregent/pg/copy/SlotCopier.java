@@ -59,14 +59,19 @@ public final class SlotCopier {
     /** A staged file that requests the removal of the slot. */
     private static final String REMOVE = "remove";
 
-    /** The offset of restart_lsn in the state file (ReplicationSlotOnDisk in slot.c), unchanged since PostgreSQL 9.4. */
+    /**
+     * The offset of restart_lsn in the state file (ReplicationSlotOnDisk in slot.c), unchanged since PostgreSQL 9.4.
+     */
     private static final int RESTART_LSN_OFFSET = 96;
 
     private static final int CHUNK_BYTES = 1 << 20;
     private static final Duration CATCH_UP_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL = Duration.ofMillis(50);
 
-    /** Each copy costs a restart, so a slot that keeps breaking is copied at most this often within {@link #COPY_PERIOD}. */
+    /**
+     * Each copy costs a restart, so a slot that keeps breaking is copied at most this often within {@link
+     * #COPY_PERIOD}.
+     */
     private static final int COPIES_MAX = 5;
 
     private static final Duration COPY_PERIOD = Duration.ofHours(1);
@@ -253,7 +258,9 @@ public final class SlotCopier {
         return Long.parseLong(local("SELECT setting FROM pg_settings WHERE name = 'wal_segment_size'", deadline));
     }
 
-    /** Copies a file of the primary in pieces, because the agent's heap is small. Returns false if it does not exist. */
+    /**
+     * Copies a file of the primary in pieces, because the agent's heap is small. Returns false if it does not exist.
+     */
     private boolean download(Statement primary, String path, Path target)
             throws SQLException, IOException, InterruptedException {
         long offset = 0;

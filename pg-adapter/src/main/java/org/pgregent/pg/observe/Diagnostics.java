@@ -113,7 +113,10 @@ public final class Diagnostics {
         });
     }
 
-    /** Asks whether the server commits. {@code last} is the last observation, which decides if the server rejects the agent. */
+    /**
+     * Asks whether the server commits. {@code last} is the last observation, which decides if the server rejects the
+     * agent.
+     */
     public CommitProbe.Result commits(Optional<PostgresView> last, Duration timeout) throws InterruptedException {
         try {
             CommitProbe.Result result = CommitProbe.run(
@@ -145,7 +148,10 @@ public final class Diagnostics {
                 && !String.valueOf(error.getSQLState()).startsWith("57");
     }
 
-    /** Asks another member's server for its role, which is all that can be known without its agent. Empty if it rejects the login. */
+    /**
+     * Asks another member's server for its role, which is all that can be known without its agent. Empty if it rejects
+     * the login.
+     */
     public Optional<State> stateOf(Upstream other, Duration timeout) {
         try {
             return Optional.of(

@@ -208,7 +208,8 @@ public final class Observer {
                 deadline);
         if (damaged) {
             LOG.warn(
-                    "This standby has received WAL up to {}, but the record at {} is damaged. The rest does not count in an election",
+                    "This standby has received WAL up to {}, but the record at {} is damaged."
+                            + " The rest does not count in an election",
                     received,
                     replayed);
             damage = List.of(replayed, received);

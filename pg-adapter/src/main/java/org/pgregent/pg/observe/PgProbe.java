@@ -222,7 +222,8 @@ public final class PgProbe implements AutoCloseable {
         if (state.startsWith("28")) {
             return Answer.without(
                     Outcome.REFUSED,
-                    "Authentication as \"%s\" failed on %s; check postgresql.authentication.superuser and pg_hba.conf: %s"
+                    ("Authentication as \"%s\" failed on %s;"
+                                    + " check postgresql.authentication.superuser and pg_hba.conf: %s")
                             .formatted(connections.users().superuser().username(), connections.localAddress(), why));
         }
         // If the disk hangs, blocked sessions use up all connections. So too_many_connections (53300) counts as a hang

@@ -28,7 +28,9 @@ final class SlotWalCheck {
     private final Path walDir;
     private final ControlData controlData;
 
-    /** A slot retains its WAL from then on. Checking it again could mistake WAL that it has just released for missing. */
+    /**
+     * A slot retains its WAL from then on. Checking it again could mistake WAL that it has just released for missing.
+     */
     private final Set<String> complete = ConcurrentHashMap.newKeySet();
 
     SlotWalCheck(Path dataDir, ControlData controlData) {

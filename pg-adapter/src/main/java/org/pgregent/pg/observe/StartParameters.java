@@ -50,7 +50,8 @@ public final class StartParameters {
                     .orElse(0L);
             if (needed > wanted) {
                 LOG.warn(
-                        "{} value in pg_controldata: {}, in the global configuration: {}. pg_controldata value will be used."
+                        "{} value in pg_controldata: {}, in the global configuration:"
+                                + " {}. pg_controldata value will be used."
                                 + " Setting 'Pending restart' flag",
                         guc.getKey(),
                         needed,

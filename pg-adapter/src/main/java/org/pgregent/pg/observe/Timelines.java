@@ -50,8 +50,8 @@ public final class Timelines {
     record Range(Timeline timeline, Lsn from, Optional<Lsn> to) {}
 
     /**
-     * Returns the parts of a node's WAL that another server lacks. The last line of {@code other} is that server's current
-     * timeline. If both have diverged within it, the place is unknown, so all of that timeline is returned.
+     * Returns the parts of a node's WAL that another server lacks. The last line of {@code other} is that server's
+     * current timeline. If both have diverged within it, the place is unknown, so all of that timeline is returned.
      */
     static List<Range> beyondFork(Timeline timeline, List<HistoryLine> own, List<HistoryLine> other) {
         List<Range> ranges = new ArrayList<>();

@@ -16,8 +16,8 @@ import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 
 /**
- * Finds where the WAL files end, without replaying them. It reads only page and record headers, so it is fast enough for
- * every observation, and does not notice a damaged record.
+ * Finds where the WAL files end, without replaying them. It reads only page and record headers, so it is fast enough
+ * for every observation, and does not notice a damaged record.
  */
 final class WalFiles {
 

@@ -52,8 +52,9 @@ public final class WalRecords {
     private static final Pattern OVERFLOWED = Pattern.compile("subxid (ovf|overflowed)");
 
     /** Matches the type, the length, the position and the description of a record. */
-    public static final Pattern RECORD = Pattern.compile(
-            "rmgr: (\\w+) +len \\(rec/tot\\): *\\d+/ *(\\d{1,10}), tx: *\\d+, lsn: (\\p{XDigit}{1,8}/\\p{XDigit}{1,8}), prev [^,]*, desc: (.*)");
+    public static final Pattern RECORD =
+            Pattern.compile("rmgr: (\\w+) +len \\(rec/tot\\): *\\d+/ *(\\d{1,10}), tx: *\\d+, lsn:"
+                    + " (\\p{XDigit}{1,8}/\\p{XDigit}{1,8}), prev [^,]*, desc: (.*)");
 
     /** A PREPARE record begins with a name that the client has chosen, so its time is not used. */
     private static final Pattern COMMIT_TIME =
@@ -82,8 +83,8 @@ public final class WalRecords {
     }
 
     /**
-     * Whether the timeline has a complete record after this position, which must be the end of a record. That is assumed
-     * without pg_waldump, which some distributions package separately from the server.
+     * Whether the timeline has a complete record after this position, which must be the end of a record. That is
+     * assumed without pg_waldump, which some distributions package separately from the server.
      */
     boolean continuesAfter(Timeline timeline, Lsn position, ControlData.Listing control, Deadline deadline)
             throws PostgresException, InterruptedException {
@@ -269,9 +270,9 @@ public final class WalRecords {
     }
 
     /**
-     * Whether a crashed primary will accept connections if it is started as a standby that receives no more WAL. A standby needs a
-     * shutdown checkpoint or a complete list of running transactions for that. The list is incomplete as long as a transaction has
-     * more than 64 subtransactions.
+     * Whether a crashed primary will accept connections if it is started as a standby that receives no more WAL. A
+     * standby needs a shutdown checkpoint or a complete list of running transactions for that. The list is incomplete
+     * as long as a transaction has more than 64 subtransactions.
      */
     public boolean sufficesForHotStandby(ControlData.Listing listing, Deadline deadline)
             throws PostgresException, InterruptedException {

@@ -211,7 +211,8 @@ public final class DataDirectory {
 
     public String interruptedCloneMessage() {
         return "cloning into the data directory " + dataDir
-                + " was interrupted. Its content may be complete, and may be the only copy. If another node has the data, empty the"
+                + " was interrupted. Its content may be complete, and may be the only copy."
+                + " If another node has the data, empty the"
                 + " directory. Otherwise back it up and delete " + markers.marker() + " to use the data as it is";
     }
 
@@ -248,7 +249,8 @@ public final class DataDirectory {
                     && content.hasControl()
                     && content.controlChanged().compareTo(markers.since()) < 0) {
                 LOG.warn(
-                        "The clone failed, but {} now holds older data, probably from a disk mounted meanwhile; keeping that data",
+                        "The clone failed, but {} now holds older data,"
+                                + " probably from a disk mounted meanwhile; keeping that data",
                         dataDir);
                 markers.forgetFilling();
                 return;
@@ -300,13 +302,15 @@ public final class DataDirectory {
             Files.deleteIfExists(content.hiddenControl());
             if (markers.phase() != Phase.NONE) {
                 LOG.info(
-                        "A clone into {} failed earlier, but the directory now holds complete data from another source; using it",
+                        "A clone into {} failed earlier, but the directory now"
+                                + " holds complete data from another source; using it",
                         dataDir);
                 markers.forgetFilling();
             }
         } catch (IOException e) {
             LOG.warn(
-                    "Cannot remove the stale marker file {}; delete it manually, because the data directory {} is in use: {}",
+                    "Cannot remove the stale marker file {};"
+                            + " delete it manually, because the data directory {} is in use: {}",
                     markers.marker(),
                     dataDir,
                     reason(e));
@@ -367,9 +371,9 @@ public final class DataDirectory {
             return;
         }
         if (content.cannotBeRenamed()) {
-            throw new PostgresException(
-                    "cannot rename the data directory " + dataDir
-                            + ": it is a mount point, or its parent directory is not writable. Set postgresql.data_dir to a subdirectory of it");
+            throw new PostgresException("cannot rename the data directory " + dataDir
+                    + ": it is a mount point, or its parent directory is not writable."
+                    + " Set postgresql.data_dir to a subdirectory of it");
         }
         try {
             content.setLinkTargetsAside();

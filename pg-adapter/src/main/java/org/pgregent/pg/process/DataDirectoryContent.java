@@ -48,7 +48,8 @@ public record DataDirectoryContent(Path dataDir) {
             }
         } catch (IOException e) {
             LOG.debug(
-                    "Cannot remove the data directory {}: it is a mount point, is not empty, or its parent is not writable",
+                    "Cannot remove the data directory {}:"
+                            + " it is a mount point, is not empty, or its parent is not writable",
                     dataDir,
                     e);
         }

@@ -10,8 +10,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Detects the exit of the postmaster. If this agent has started it, the watcher sleeps until it exits. Otherwise it polls
- * every 100 ms. {@code ProcessHandle.onExit} would poll at intervals of up to 5 s, and needs the common pool.
+ * Detects the exit of the postmaster. If this agent has started it, the watcher sleeps until it exits. Otherwise it
+ * polls every 100 ms. {@code ProcessHandle.onExit} would poll at intervals of up to 5 s, and needs the common pool.
  */
 final class ExitWatcher implements AutoCloseable {
 
@@ -78,7 +78,9 @@ final class ExitWatcher implements AutoCloseable {
         return child.filter(process -> process.pid() == postmaster.pid());
     }
 
-    /** Sleeps for one polling interval unless a child is running, then until there is a postmaster. Null after close(). */
+    /**
+     * Sleeps for one polling interval unless a child is running, then until there is a postmaster. Null after close().
+     */
     @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {
         boolean childRuns =

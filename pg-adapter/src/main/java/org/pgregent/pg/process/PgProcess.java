@@ -240,7 +240,8 @@ public final class PgProcess implements AutoCloseable {
         if (ProcFs.hasWorkingDirectory(pid.getAsLong(), dataDir)) {
             throw new PostgresException(
                     "process " + pid.getAsLong() + ", named in postmaster.pid, is running in " + dataDir
-                            + ": it may be a server with a different executable name. Stop it, or name the executable postgres");
+                            + ": it may be a server with a different executable name."
+                            + " Stop it, or name the executable postgres");
         }
         if (ProcFs.stat(pid.getAsLong()).isPresent()) {
             removeLocks(lock.get(), pid.getAsLong());

@@ -70,7 +70,10 @@ public final class Programs {
                         + " is version " + own);
     }
 
-    /** Returns the programs of this major version. Their path comes from the local configuration; a request gives only the number. */
+    /**
+     * Returns the programs of this major version. Their path comes from the local configuration; a request gives only
+     * the number.
+     */
     public Programs ofVersion(int version, Optional<String> template) throws PostgresException, InterruptedException {
         if (version == version()) {
             return this;
@@ -78,9 +81,9 @@ public final class Programs {
         Path directory = VersionedBinDir.of(find("postgres").getParent(), template, version);
         Programs other = new Programs(Optional.of(directory), names);
         if (!isProgram(directory.resolve(nameOf("postgres"))) || other.version() != version) {
-            throw new PostgresException(
-                    "PostgreSQL %s is not in %s: install it (in a container, the image needs both versions), or set postgresql.bin_dir_template"
-                            .formatted(version, directory));
+            throw new PostgresException(("PostgreSQL %s is not in %s: install it (in a container,"
+                            + " the image needs both versions), or set postgresql.bin_dir_template")
+                    .formatted(version, directory));
         }
         return other;
     }

@@ -29,8 +29,8 @@ public final class ServerLog {
     /** The lines of a whole log may not fit into the agent's heap. */
     private static final int TAIL_BYTES = 1 << 20;
 
-    private static final Pattern AFTERMATH = Pattern.compile(
-            ":  (the database system is |terminating any other active|(shutting down|aborting startup) due to startup process)");
+    private static final Pattern AFTERMATH = Pattern.compile(":  (the database system is |terminating any other"
+            + " active|(shutting down|aborting startup) due to startup process)");
 
     private static final Pattern FAILURE = Pattern.compile("\\b(FATAL|PANIC):  ");
 

@@ -92,7 +92,10 @@ public final class SkippedTimelines {
         }
     }
 
-    /** Returns the highest timeline that has a history file. A standby fetches these files before it replays the timeline. */
+    /**
+     * Returns the highest timeline that has a history file. A standby fetches these files before it replays the
+     * timeline.
+     */
     public Optional<Timeline> newest() {
         try {
             return histories().stream()

@@ -38,7 +38,10 @@ public final class Slots implements AutoCloseable {
 
     private final LocalSql sql;
 
-    /** Works on logical slots, one plan at a time. A plan that arrives meanwhile is discarded: the next HA cycle repeats it. */
+    /**
+     * Works on logical slots, one plan at a time. A plan that arrives meanwhile is discarded: the next HA cycle repeats
+     * it.
+     */
     private final ThreadPoolExecutor worker = new ThreadPoolExecutor(
             0,
             1,
@@ -109,9 +112,9 @@ public final class Slots implements AutoCloseable {
         int major = statement.getConnection().getMetaData().getDatabaseMajorVersion();
         if (!PgVersions.LOGICAL_DECODING_ON_DEMAND.isIn(major)
                 && !"logical".equals(LocalSql.text(statement, "SHOW wal_level"))) {
-            throw new SQLException(
-                    "PostgreSQL %d needs wal_level=logical for that. Run 'regentctl edit-config -p wal_level=logical', then restart all members"
-                            .formatted(major));
+            throw new SQLException(("PostgreSQL %d needs wal_level=logical for that."
+                            + " Run 'regentctl edit-config -p wal_level=logical', then restart all members")
+                    .formatted(major));
         }
         String options = slot.failover() && PgVersions.FAILOVER_SLOTS.isIn(major) ? ", failover => true" : "";
         if (call(

@@ -79,8 +79,8 @@ public final class WalSenders {
     }
 
     /**
-     * Waits until each process has reloaded the configuration, which PostgreSQL does not report. A process cannot sleep in its main
-     * loop with a SIGHUP pending, so these observations prove the reload:
+     * Waits until each process has reloaded the configuration, which PostgreSQL does not report. A process cannot sleep
+     * in its main loop with a SIGHUP pending, so these observations prove the reload:
      *
      * <ol>
      *   <li>A query shows the process in its main loop.
@@ -132,7 +132,8 @@ public final class WalSenders {
         }
         if (!lowered.isEmpty() && !lowered.equals(loggedOverrides)) {
             LOG.warn(
-                    "synchronous_mode does not protect commits with these settings: {}; set synchronous_commit to on there",
+                    "synchronous_mode does not protect commits with these settings:"
+                            + " {}; set synchronous_commit to on there",
                     lowered);
         }
         loggedOverrides = lowered;

@@ -54,9 +54,9 @@ public final class ConfigChanges {
             """;
 
     /**
-     * Flushes some WAL if commits are waiting, so that the standbys reply at once. A WAL sender releases commits only on
-     * a reply, which an idle standby sends every 10 s by default. Without the restore point, the transaction would be
-     * empty, and its commit record would wait for wal_writer_delay.
+     * Flushes some WAL if commits are waiting, so that the standbys reply at once. A WAL sender releases commits only
+     * on a reply, which an idle standby sends every 10 s by default. Without the restore point, the transaction would
+     * be empty, and its commit record would wait for wal_writer_delay.
      */
     public static final String TRIGGER_STANDBY_REPLY = """
             SELECT set_config('synchronous_commit', 'local', true), txid_current(), pg_create_restore_point('pgregent')

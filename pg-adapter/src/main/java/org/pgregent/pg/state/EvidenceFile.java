@@ -15,8 +15,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The {@code evidence} file in the state directory. It changes in most HA cycles, so it is written on a thread of its own,
- * where a disk that hangs cannot delay the renewal of the lease. Thread-safe.
+ * The {@code evidence} file in the state directory. It changes in most HA cycles, so it is written on a thread of its
+ * own, where a disk that hangs cannot delay the renewal of the lease. Thread-safe.
  */
 public final class EvidenceFile implements AutoCloseable {
 

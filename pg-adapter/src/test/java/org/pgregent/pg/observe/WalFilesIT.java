@@ -11,7 +11,9 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.PgFixture;
 
-/** An end that is too early would keep a crashed primary from starting; one that is too late would hide a restored disk. */
+/**
+ * An end that is too early would keep a crashed primary from starting; one that is too late would hide a restored disk.
+ */
 @Tag("rejoin")
 @Tag("versions")
 class WalFilesIT {

@@ -95,7 +95,8 @@ public final class HttpFailsafe implements Failsafe {
         boolean unique = Collections.frequency(members.apiUrls().values(), apiUrl) == 1;
         if (!unique) {
             LOG.warn(
-                    "Failsafe mode: {} counts as unreachable, because another member has the same API URL {}; correct restapi.connect_address",
+                    "Failsafe mode: {} counts as unreachable, because another member"
+                            + " has the same API URL {}; correct restapi.connect_address",
                     name,
                     apiUrl);
         }

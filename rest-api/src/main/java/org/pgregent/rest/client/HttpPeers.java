@@ -63,8 +63,8 @@ public final class HttpPeers implements Peers {
     }
 
     /**
-     * Creates the HTTP client. Unless restapi.verify_members is on, it accepts any certificate, as Patroni does, so an impostor could
-     * receive a password. The password is therefore sent only with the requests that require it.
+     * Creates the HTTP client. Unless restapi.verify_members is on, it accepts any certificate, as Patroni does, so an
+     * impostor could receive a password. The password is therefore sent only with the requests that require it.
      */
     private static TlsClient tlsClient(TlsFiles tlsFiles) throws IOException {
         HttpClient client = HttpClients.builder()

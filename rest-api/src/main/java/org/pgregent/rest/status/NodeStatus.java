@@ -116,7 +116,8 @@ public record NodeStatus(
     }
 
     /**
-     * Returns whether the leader key names this node and is attached to its lease, the lease has not expired, and PostgreSQL is not being fenced. In pause mode, the lease may have expired if the key was read recently.
+     * Returns whether the leader key names this node and is attached to its lease, the lease has not expired, and
+     * PostgreSQL is not being fenced. In pause mode, the lease may have expired if the key was read recently.
      */
     private static boolean leads(Cycle cycle, NodeName name, boolean fresh, long nowNanos) {
         boolean ours = cycle.cluster()

@@ -38,7 +38,8 @@ class HttpPeersTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /**
-     * The request timeout for the test in which one member never finishes its response. It is short because the test waits for it to elapse, but long enough for the healthy member on a busy machine.
+     * The request timeout for the test in which one member never finishes its response. It is short because the test
+     * waits for it to elapse, but long enough for the healthy member on a busy machine.
      */
     private static final Duration HANGING_PEER_TIMEOUT = Duration.ofSeconds(8);
 

@@ -181,7 +181,8 @@ class AgentProcessBadDaysIT {
                 0,
                 "put",
                 "/service/demo/config",
-                "{\"ttl\":60,\"loop_wait\":1,\"retry_timeout\":3,\"postgresql\":{\"parameters\":{\"work_mem\":\"7MB\"}}}");
+                "{\"ttl\":60,\"loop_wait\":1,\"retry_timeout\":3"
+                        + ",\"postgresql\":{\"parameters\":{\"work_mem\":\"7MB\"}}}");
         harness.await("the agent to exit", () -> !agent.isAlive());
         assertThat(agent.exitValue()).isEqualTo(1);
 

@@ -78,7 +78,9 @@ class AllDcsClientsIT {
                 Map.of("id", 1, "data_dir", directory.resolve("quorum").toString(), "servers", Map.of("1", server)));
     }
 
-    /** Returns the build's JDK, JAVA21_HOME if that is set, and JDK 25 if it is installed. In CI, JDK 25 is required. */
+    /**
+     * Returns the build's JDK, JAVA21_HOME if that is set, and JDK 25 if it is installed. In CI, JDK 25 is required.
+     */
     static Stream<Path> javaHomes() throws IOException {
         Path own = Path.of(System.getProperty("java.home"));
         Optional<Path> newest = java25();
@@ -117,7 +119,9 @@ class AllDcsClientsIT {
         }
     }
 
-    /** No switchover occurs during the warm-up. The variable also makes java -version print an additional first line. */
+    /**
+     * No switchover occurs during the warm-up. The variable also makes java -version print an additional first line.
+     */
     @ParameterizedTest
     @MethodSource("javaHomes")
     void theClassDataArchiveHasTheLambdasOfASwitchover(Path javaHome) throws Exception {
@@ -138,7 +142,9 @@ class AllDcsClientsIT {
                 .allMatch(line -> line.contains("shared objects file"));
     }
 
-    /** A script stands in for the previous Java. The JVM refuses the archive of any other build, as it does this one. */
+    /**
+     * A script stands in for the previous Java. The JVM refuses the archive of any other build, as it does this one.
+     */
     @Test
     void theClassDataArchiveIsRecreatedAfterAnUpdateOfJava() throws Exception {
         // The warm-up may run as another user.

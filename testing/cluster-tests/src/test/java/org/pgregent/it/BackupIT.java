@@ -38,8 +38,8 @@ class BackupIT {
                 .contains("Restorable from", "differential", "The drill has passed");
         n1.await(HEALTH, "^OK.*lost.\n$");
 
-        primary.run(
-                "cd /var/lib/pgbackrest/backup; cp -a main /tmp; mount -t tmpfs -o size=$(($(du -sm main | cut -f1) + 1))m none main; cp -a /tmp/main .");
+        primary.run("cd /var/lib/pgbackrest/backup; cp -a main /tmp;"
+                + " mount -t tmpfs -o size=$(($(du -sm main | cut -f1) + 1))m none main; cp -a /tmp/main .");
         assertThat(fails(primary, "regentctl backup now --full")).contains("check for a full disk");
         n1.await(HEALTH, "^DEGRADED.*Backups fail");
         // Now the repository's own directory is on a full disk too.
@@ -55,8 +55,8 @@ class BackupIT {
 
         // A copy that replayed this would write its old pages into the live tablespace.
         cluster.onAll("install -d -o postgres /var/lib/postgresql/space");
-        String time = primary.sql(
-                "CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space'; CREATE TABLE placed TABLESPACE space AS SELECT 1; SELECT now()");
+        String time = primary.sql("CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space';"
+                + " CREATE TABLE placed TABLESPACE space AS SELECT 1; SELECT now()");
         assertThat(fails(n1, "regentctl restore --to '" + time + "'")).contains("could not create symbolic link");
         n1.await("regentctl backup list | grep -c differential", "[2-9]");
         n1.await("regentctl backup verify", "has passed");
@@ -72,8 +72,8 @@ class BackupIT {
         assertThat(fails(n1, "regentctl backup verify")).contains("lacks the WAL segment " + segment);
         n1.await(HEALTH, "^DEGRADED.*drill has failed");
         n1.await("regentctl backup list", "^Restorable.*where the WAL has a gap");
-        n1.run(
-                "regentctl backup disable --force; test -z \"$(find /var/lib/postgresql/15/.ha.regent/backup -name '*.conf')\"");
+        n1.run("regentctl backup disable --force;"
+                + " test -z \"$(find /var/lib/postgresql/15/.ha.regent/backup -name '*.conf')\"");
         primary.awaitTrue("current_setting('archive_command') = 'true'");
         // The cluster is still the repository's owner.
         n1.run(page.block("--keep").strip() + " --force");
@@ -101,7 +101,8 @@ class BackupIT {
         undoADropTable(page, primary);
         assertThat(primary.run("regentctl backup verify")).contains("The drill has passed");
         assertThat(primary.start(
-                                "regentctl show-config; cat /run/agent.log /var/lib/postgresql/15/{ha/*.conf,.ha.regent/postmaster.log}",
+                                "regentctl show-config; cat /run/agent.log"
+                                        + " /var/lib/postgresql/15/{ha/*.conf,.ha.regent/postmaster.log}",
                                 "")
                         .succeeds())
                 .doesNotContain("hush");
@@ -155,8 +156,8 @@ class BackupIT {
     @Test
     void withAnyArchiveCommand() throws Exception {
         Machine n1 = cluster.node(1);
-        n1.run(
-                "regentctl edit-config --force -p 'archive_command=test ! -e /var/lib/pgbackrest/%f && cp %p /var/lib/pgbackrest/%f'");
+        n1.run("regentctl edit-config --force -p 'archive_command=test !"
+                + " -e /var/lib/pgbackrest/%f && cp %p /var/lib/pgbackrest/%f'");
         n1.sql("CREATE TABLE orders (id serial)");
         Machine primary = loseWithUnarchivedWal(n1);
         write(primary, 1);
@@ -181,8 +182,8 @@ class BackupIT {
         cluster.onAll("rm /var/lib/postgresql/15/ha/pg_wal/" + segment);
         Machine last = lose(primary);
         last.await(HEALTH, "got a gap");
-        last.run(
-                "sleep 1; sudo -u postgres psql -c \"SELECT pg_backup_start('nightly', true)\" -c 'SELECT 1 FROM pg_backup_stop()'");
+        last.run("sleep 1; sudo -u postgres psql -c \"SELECT pg_backup_start('nightly',"
+                + " true)\" -c 'SELECT 1 FROM pg_backup_stop()'");
         last.await("! { " + HEALTH + "; } | grep gap", "");
     }
 
@@ -239,8 +240,8 @@ class BackupIT {
 
     private static void undoADropTable(DocPage page, Machine primary) throws Exception {
         assertThat(fails(primary, "regentctl restore --to 2020-01-01")).contains("outside the restorable range");
-        primary.sql(
-                "CREATE USER app PASSWORD 'secret'; GRANT ALL ON SCHEMA public TO app; ALTER TABLE orders OWNER TO app");
+        primary.sql("CREATE USER app PASSWORD 'secret';"
+                + " GRANT ALL ON SCHEMA public TO app; ALTER TABLE orders OWNER TO app");
         page.with("2030-01-31 14:05", primary.sql("SELECT now()"));
         primary.sql("DROP TABLE orders");
         long began = System.nanoTime();
@@ -260,11 +261,12 @@ class BackupIT {
     static String startS3(GuideCluster cluster) throws Exception {
         Machine n3 = cluster.node(3);
         cluster.onAll("echo " + n3.address + " s3.test >>/etc/hosts");
-        n3.run(
-                "cd /mnt/shared; mkdir -p s3/backups; openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=s3.test -keyout s3.key -out s3.crt 2>/dev/null; chmod 644 s3.crt");
+        n3.run("cd /mnt/shared; mkdir -p s3/backups; openssl req -x509 -newkey rsa:2048 -nodes"
+                + " -subj /CN=s3.test -keyout s3.key -out s3.crt 2>/dev/null; chmod 644 s3.crt");
         n3.start(
                         "cd /mnt/shared; exec " + cluster.installTools("--rclone")
-                                + "/rclone serve s3 s3 --addr :9000 --cert s3.crt --key s3.key --auth-key the-access-key,hush-secret",
+                                + "/rclone serve s3 s3 --addr :9000 --cert s3.crt"
+                                + " --key s3.key --auth-key the-access-key,hush-secret",
                         "")
                 .awaitOutput("Starting s3");
         return " --endpoint s3.test:9000 --ca-file /mnt/shared/s3.crt";

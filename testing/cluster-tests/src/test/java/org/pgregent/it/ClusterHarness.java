@@ -444,7 +444,9 @@ public final class ClusterHarness implements AutoCloseable {
         return found.get();
     }
 
-    /** Connects to PostgreSQL, retrying until it accepts the connection. Queries may take up to {@link #WAIT_TIMEOUT}. */
+    /**
+     * Connects to PostgreSQL, retrying until it accepts the connection. Queries may take up to {@link #WAIT_TIMEOUT}.
+     */
     public Connection login(DemoNode node) throws SQLException, DemoException, InterruptedException, IOException {
         AtomicReference<Connection> connection = new AtomicReference<>();
         await("a connection to " + node.name(), () -> {
@@ -573,16 +575,18 @@ public final class ClusterHarness implements AutoCloseable {
     }
 
     /**
-     * Lets the next check of the writes accept that the last rows of a former primary are lost, as after an asynchronous
-     * failover. That applies only to a primary that the test kills, freezes or names in {@link #noteFault}. Any other
-     * missing row is still a failure, such as one that a switchover has lost.
+     * Lets the next check of the writes accept that the last rows of a former primary are lost, as after an
+     * asynchronous failover. That applies only to a primary that the test kills, freezes or names in {@link
+     * #noteFault}. Any other missing row is still a failure, such as one that a switchover has lost.
      */
     public void allowLostTail(String why) {
         System.out.println("A former primary may lose its last rows, because " + why);
         audit.allowLostTail();
     }
 
-    /** Notes that a fault is about to hit this node. The methods that kill and freeze processes call this themselves. */
+    /**
+     * Notes that a fault is about to hit this node. The methods that kill and freeze processes call this themselves.
+     */
     void noteFault(DemoNode node) {
         writers.stream().filter(writer -> writer.node().equals(node)).forEach(writer -> writer.last()
                 .ifPresent(audit::disrupt));
@@ -594,7 +598,10 @@ public final class ClusterHarness implements AutoCloseable {
         audit.allowSecondPrimary();
     }
 
-    /** Asserts that there never were two primaries, and that the primary has every acknowledged row. Waits for a primary. */
+    /**
+     * Asserts that there never were two primaries, and that the primary has every acknowledged row. Waits for a
+     * primary.
+     */
     void checkWrites() throws DemoException, InterruptedException, IOException {
         List<DirectWriter.Ack> acks =
                 writers.stream().flatMap(writer -> writer.acks().stream()).toList();

@@ -148,7 +148,8 @@ class ClusterInContainersIT {
     }
 
     /**
-     * Sets {@code synchronous_standby_names} in the cluster's configuration, so that the next primary has every acknowledged row.
+     * Sets {@code synchronous_standby_names} in the cluster's configuration, so that the next primary has every
+     * acknowledged row.
      */
     private void enableSynchronousReplication(String primary) throws Exception {
         HttpResponse<String> response = http.send(

@@ -12,7 +12,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.pgregent.it.GuideCluster.Machine;
 
-/** Follows docs/backup.md through the disasters that end a cluster's history or its machines, so it cannot share a cluster. */
+/**
+ * Follows docs/backup.md through the disasters that end a cluster's history or its machines, so it cannot share a
+ * cluster.
+ */
 @Tag("current")
 @Tag("backup")
 @Tag("generation")
@@ -39,16 +42,16 @@ class DisasterIT {
         String replace = page.block("--replace-cluster");
         assertThat(n1.start(replace, "other\n").exitsWith(1)).contains("Nothing was changed");
 
-        n3.run(
-                "mount -o remount,size=$(($(df -m --output=used /var/lib/postgresql | tail -1) * 108 / 100 + 20))m /var/lib/postgresql");
+        n3.run("mount -o remount,size=$(($(df -m --output=used /var/lib/postgresql"
+                + " | tail -1) * 108 / 100 + 20))m /var/lib/postgresql");
         assertThat(n1.start(replace, "main\n").exitsWith(1)).contains("aborted", "n3: the copy and a reserve");
         n3.run("mount -o remount,size=4g /var/lib/postgresql");
         n3.await("! ls -d /var/lib/postgresql/15/*next", "");
         assertThat(cluster.primary()).isSameAs(n2);
 
         // An operator who gives another time is told of the replacement that waits for n3's disk, and cancels it.
-        n3.run(
-                "mv /usr/bin/sync /usr/bin/sync.real; printf '#!/bin/sh\\nsleep 600' >/usr/bin/sync; chmod 755 /usr/bin/sync");
+        n3.run("mv /usr/bin/sync /usr/bin/sync.real;"
+                + " printf '#!/bin/sh\\nsleep 600' >/usr/bin/sync; chmod 755 /usr/bin/sync");
         SetupProcess canceled = n2.start("regentctl restore --replace-cluster --member n1 --no-drain", "main\n");
         canceled.awaitOutput("The agents are running");
         SetupProcess repeated = n1.start(replace.strip() + " --to '" + early + "'", "");
@@ -123,8 +126,8 @@ class DisasterIT {
         createOrders();
         String server = BackupIT.startS3(cluster);
         String keys = "the-access-key\nhush-secret\nhush-phrase\n";
-        n1.run(
-                "regentctl edit-config --force -s postgresql.backup.drill_days=0 -p work_mem=7MB -s synchronous_mode_strict=true");
+        n1.run("regentctl edit-config --force -s postgresql.backup.drill_days=0"
+                + " -p work_mem=7MB -s synchronous_mode_strict=true");
         n1.start(page.block("enable --repo s3").strip() + server, keys + "hush-phrase\n")
                 .succeeds();
         n1.sql("INSERT INTO orders VALUES (1)");
@@ -158,7 +161,8 @@ class DisasterIT {
 
         n3.await(
                 "sudo -u postgres $(regentctl backup list | sed -n 's/.*as postgres: //p') --output=json info"
-                        + " | grep -o 'configuration\":\"[^\"]*' | tail -1 | cut -d'\"' -f3 | basenc -d --base64url || true",
+                        + " | grep -o 'configuration\":\"[^\"]*' | tail -1"
+                        + " | cut -d'\"' -f3 | basenc -d --base64url || true",
                 "synchronous_node_count");
         String segment = n3.sql("INSERT INTO orders VALUES (3); SELECT pg_walfile_name(pg_switch_wal())");
         String last = n3.sql("INSERT INTO orders VALUES (4); SELECT pg_walfile_name(pg_switch_wal())");
@@ -206,8 +210,8 @@ class DisasterIT {
     private void createOrders() throws Exception {
         cluster.onAll("install -d -o postgres /var/lib/postgresql/space");
         cluster.node(1)
-                .sql(
-                        "CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space'; CREATE TABLE orders (id int PRIMARY KEY) TABLESPACE space");
+                .sql("CREATE TABLESPACE space LOCATION '/var/lib/postgresql/space';"
+                        + " CREATE TABLE orders (id int PRIMARY KEY) TABLESPACE space");
     }
 
     static void join(SetupProcess inviting, List<Machine> machines) throws Exception {
@@ -225,7 +229,10 @@ class DisasterIT {
     /** Prints the time of each commit, until the file /run/enough appears. */
     private static SetupProcess startWriter(Machine primary) throws IOException {
         return primary.start(
-                "while sleep 0.1; do [ -e /run/enough ] && last=1; sudo -u postgres /usr/lib/postgresql/15/bin/psql -Xqc \"SELECT pg_logical_emit_message(true, '', '')\" &>/dev/null && date +%s%3N && [ $last ] && break; done",
+                "while sleep 0.1; do [ -e /run/enough ] && last=1;"
+                        + " sudo -u postgres /usr/lib/postgresql/15/bin/psql -Xqc \"SELECT"
+                        + " pg_logical_emit_message(true, '',"
+                        + " '')\" &>/dev/null && date +%s%3N && [ $last ] && break; done",
                 "");
     }
 

@@ -20,8 +20,8 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /**
- * Tests failsafe mode with real processes. {@link PatroniCompatibilityIT} compares the REST responses with Patroni's while the
- * DCS is available.
+ * Tests failsafe mode with real processes. {@link PatroniCompatibilityIT} compares the REST responses with Patroni's
+ * while the DCS is available.
  */
 @Tag("failsafe")
 @Execution(ExecutionMode.CONCURRENT)

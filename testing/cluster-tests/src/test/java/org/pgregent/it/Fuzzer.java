@@ -33,8 +33,8 @@ import org.pgregent.launcher.demo.DemoNode;
 
 /**
  * Sends malformed and oversized input to every port of a cluster with an embedded quorum, without and with credentials,
- * and writes malformed member keys and settings. No agent may exit or hang, no response may have the status 500, and the
- * primary must keep accepting writes. The environment variable FUZZ_SEED selects other input.
+ * and writes malformed member keys and settings. No agent may exit or hang, no response may have the status 500, and
+ * the primary must keep accepting writes. The environment variable FUZZ_SEED selects other input.
  */
 final class Fuzzer {
 

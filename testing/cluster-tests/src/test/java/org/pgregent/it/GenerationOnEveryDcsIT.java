@@ -18,7 +18,10 @@ import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Upgrades and restores a cluster in Patroni's style, asynchronous and with separate WAL directories, on each external DCS. */
+/**
+ * Upgrades and restores a cluster in Patroni's style, asynchronous and with separate WAL directories, on each external
+ * DCS.
+ */
 @Tag("generation")
 @Timeout(300)
 public class GenerationOnEveryDcsIT {

@@ -62,8 +62,9 @@ class GuardUnderLoadBadDaysIT {
     }
 
     /**
-     * Checks that no commit succeeds after the lease expires, even if a fast shutdown has begun but not finished. With thousands of backends a fast shutdown is slow, because the exiting backends take CPU time from the postmaster while it
-     * is still signalling the rest.
+     * Checks that no commit succeeds after the lease expires, even if a fast shutdown has begun but not finished. With
+     * thousands of backends a fast shutdown is slow, because the exiting backends take CPU time from the postmaster
+     * while it is still signalling the rest.
      */
     @ParameterizedTest
     @ValueSource(ints = {1000, 3000})
@@ -104,7 +105,8 @@ class GuardUnderLoadBadDaysIT {
             long lastCommit = Math.max(writers.get(0).get(), writers.get(1).get());
             harness.await("the postmaster to exit", () -> ClusterHarness.isDead(postmaster));
             System.out.printf(
-                    "MEASURED ttl %d, %d backends, %d busy%s: last commit acknowledged at D%+d ms, postmaster gone at D%+d ms%n",
+                    "MEASURED ttl %d, %d backends, %d busy%s:"
+                            + " last commit acknowledged at D%+d ms, postmaster gone at D%+d ms%n",
                     ttl,
                     backends,
                     BUSY_BACKENDS,
@@ -177,7 +179,8 @@ class GuardUnderLoadBadDaysIT {
     }
 
     /**
-     * Asks the guard process by which time (in ms of uptime) it will have killed PostgreSQL. Normally only the agent uses the guard's named pipes; the test can use them because the agent is frozen.
+     * Asks the guard process by which time (in ms of uptime) it will have killed PostgreSQL. Normally only the agent
+     * uses the guard's named pipes; the test can use them because the agent is frozen.
      */
     private static long deadlineOfTheGuard(DemoNode node) throws Exception {
         Path guard = StateEntry.GUARD.in(node.stateDir());

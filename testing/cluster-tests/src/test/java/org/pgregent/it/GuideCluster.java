@@ -23,7 +23,9 @@ import org.pgregent.launcher.demo.DemoNode.Host;
  */
 final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
 
-    /** This shell is the machine's first process. It exits when its standard input is closed, which kills all others. */
+    /**
+     * This shell is the machine's first process. It exits when its standard input is closed, which kills all others.
+     */
     private static final String BOOT = """
             hostname $1
             mount -t tmpfs -o mode=755 none /mnt
@@ -200,7 +202,10 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         }
     }
 
-    /** Gives all machines the pgBackRest and PgBouncer of Debian testing. Those of Debian 12 are too old for PostgreSQL 18. */
+    /**
+     * Gives all machines the pgBackRest and PgBouncer of Debian testing. Those of Debian 12 are too old for PostgreSQL
+     * 18.
+     */
     void installCurrentTools() throws Exception {
         Path tools = Path.of(InitFiles.currentPgBouncer()).getParent();
         onAll("ln -sf " + tools + "/pgbackrest /usr/bin; ln -sf " + tools + "/pgbouncer /usr/sbin");

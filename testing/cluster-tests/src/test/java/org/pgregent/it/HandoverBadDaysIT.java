@@ -47,7 +47,10 @@ class HandoverBadDaysIT {
         return SyncSteps.awaitWrites(harness);
     }
 
-    /** Freezes the standby's WAL receiver until it lags by more than maximum_lag_on_failover. Returns the receiver's pid. */
+    /**
+     * Freezes the standby's WAL receiver until it lags by more than maximum_lag_on_failover. Returns the receiver's
+     * pid.
+     */
     private static long makeLag(ClusterHarness harness, DemoNode primary, DemoNode standby) throws Exception {
         long receiver = Long.parseLong(harness.awaitValue(standby, "SELECT pid FROM pg_stat_wal_receiver"));
         ClusterHarness.signal("STOP", receiver);
@@ -88,7 +91,9 @@ class HandoverBadDaysIT {
         }
     }
 
-    /** The position in the DCS is up to a loop_wait old, so the standby seems to be current until the key is released. */
+    /**
+     * The position in the DCS is up to a loop_wait old, so the standby seems to be current until the key is released.
+     */
     @Test
     void thePrimaryIsShutDownRightAfterABulkLoadThatTheStandbyHasMissed() throws Exception {
         try (ClusterHarness harness = ClusterHarness.create("missed-load", 2, new LocalCluster.Timers(60, 20, 10))

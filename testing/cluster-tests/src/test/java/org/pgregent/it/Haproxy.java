@@ -22,7 +22,9 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoException;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** A real HAProxy with the usual configuration: it uses the agents' health checks to find the primary and the replicas. */
+/**
+ * A real HAProxy with the usual configuration: it uses the agents' health checks to find the primary and the replicas.
+ */
 public final class Haproxy implements AutoCloseable {
 
     private static final String CONFIGURATION = """

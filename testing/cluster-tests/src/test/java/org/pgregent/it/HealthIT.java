@@ -31,7 +31,10 @@ import org.pgregent.jdbc.RegentDataSource;
 import org.pgregent.jdbc.SwitchoverGate;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Tests {@code regentctl health}, the causes in {@code history} and the rolling restart on one cluster with an embedded quorum. */
+/**
+ * Tests {@code regentctl health}, the causes in {@code history} and the rolling restart on one cluster with an embedded
+ * quorum.
+ */
 @Tag("health")
 @Timeout(900)
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
@@ -108,7 +111,8 @@ class HealthIT {
         awaitHealthOutput(
                 primary,
                 0,
-                "OK: n. is the primary, and n. and n. are streaming.\nIf n. fails now, n. or n. takes over after about \\d+ s, and no commit is lost.\n");
+                "OK: n. is the primary, and n. and n. are streaming.\nIf n. fails now, n."
+                        + " or n. takes over after about \\d+ s, and no commit is lost.\n");
         assertThat(ctl(primary, 0, "version", "demo", "--extended"))
                 .containsPattern("n1: Patroni 4.1.5 PostgreSQL \\S+ \\(pgregent ");
 
@@ -317,8 +321,8 @@ class HealthIT {
     void reportsChangedPasswords() throws Exception {
         try (Connection open = harness.login(primary);
                 Statement statement = open.createStatement()) {
-            statement.execute(
-                    "SET synchronous_commit = local; ALTER USER postgres PASSWORD 'other'; ALTER USER replicator NOLOGIN");
+            statement.execute("SET synchronous_commit = local;"
+                    + " ALTER USER postgres PASSWORD 'other'; ALTER USER replicator NOLOGIN");
             statement.execute("SELECT pg_terminate_backend(pid) FROM pg_stat_replication");
             awaitReport(
                     other,
@@ -336,7 +340,8 @@ class HealthIT {
         awaitReport(other, "status=ok", "commits may be lost where synchronous_commit is lowered");
         LogicalSlotsIT.patch(
                 primary,
-                "{\"synchronous_mode_strict\": true, \"postgresql\": {\"parameters\": {\"synchronous_commit\": null}}}");
+                "{\"synchronous_mode_strict\": true, \"postgresql\":"
+                        + " {\"parameters\": {\"synchronous_commit\": null}}}");
         awaitReport(other, "no commit is lost");
         try (Connection open = harness.login(primary);
                 Statement statement = open.createStatement()) {

@@ -15,8 +15,8 @@ import org.junit.jupiter.api.Timeout;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
- * Attacks a cluster without TLS and without a REST password. {@link InitClusterIT} sends the same input to one with both.
- * The cluster is not shared with other classes, because a failure here would take them along.
+ * Attacks a cluster without TLS and without a REST password. {@link InitClusterIT} sends the same input to one with
+ * both. The cluster is not shared with other classes, because a failure here would take them along.
  */
 @Tag("zookeeper")
 @Tag("rest")

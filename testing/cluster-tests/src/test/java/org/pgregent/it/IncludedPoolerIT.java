@@ -25,7 +25,10 @@ import org.pgregent.host.LocalProcesses;
 import org.pgregent.host.StateEntry;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Tests the included poolers with the timers of {@code regent init}. It needs its own cluster, whose machines can be cut off. */
+/**
+ * Tests the included poolers with the timers of {@code regent init}. It needs its own cluster, whose machines can be
+ * cut off.
+ */
 @Tag("clients")
 @Tag("heavy")
 @Timeout(600)
@@ -193,7 +196,8 @@ class IncludedPoolerIT {
     void healthReportsAPoolerThatSilentConnectionsHaveFilled() throws Exception {
         machines.ctl(
                 primary,
-                "edit-config --force -s pooler.parameters.max_client_conn=5 -s pooler.parameters.client_login_timeout=600");
+                "edit-config --force -s pooler.parameters.max_client_conn=5"
+                        + " -s pooler.parameters.client_login_timeout=600");
         List<Socket> silent = new ArrayList<>();
         try {
             while (silent.size() < 5) {

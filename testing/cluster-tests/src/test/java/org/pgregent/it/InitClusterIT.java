@@ -183,7 +183,8 @@ class InitClusterIT {
         String table = "ip pgregent" + primary.postgresPort();
         ClusterHarness.run(
                 "/usr/sbin/nft",
-                "table %s { chain input { type filter hook input priority 0; ip daddr %s/24 tcp dport { 2181, 2888, 3888 } drop; }; }"
+                ("table %s { chain input { type filter hook input priority 0;"
+                                + " ip daddr %s/24 tcp dport { 2181, 2888, 3888 } drop; }; }")
                         .formatted(table, primary.host().address()));
         try {
             harness.awaitWritesOn(primary, System.nanoTime() + TimeUnit.SECONDS.toNanos(2 * ttl));

@@ -23,8 +23,9 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
 /**
- * Configures a test cluster with the files that {@code regent init --out} writes. Each node has its own loopback address.
- * Only paths, the superuser's password and the watchdog are changed, so TLS, the timers and all modes are the real ones.
+ * Configures a test cluster with the files that {@code regent init --out} writes. Each node has its own loopback
+ * address. Only paths, the superuser's password and the watchdog are changed, so TLS, the timers and all modes are the
+ * real ones.
  */
 public final class InitFiles {
 

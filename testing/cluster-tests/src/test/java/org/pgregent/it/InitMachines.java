@@ -15,7 +15,10 @@ import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.host.LocalProcesses;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Three machines with the files of {@code regent init}, and an application that connects through their poolers. Requires root. */
+/**
+ * Three machines with the files of {@code regent init}, and an application that connects through their poolers.
+ * Requires root.
+ */
 public final class InitMachines implements AutoCloseable {
 
     public final ClusterHarness harness;

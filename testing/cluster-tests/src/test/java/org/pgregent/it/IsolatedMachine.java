@@ -11,8 +11,8 @@ import java.util.Map;
 import org.pgregent.launcher.demo.DemoNode.Host;
 
 /**
- * A machine made of Linux namespaces, with its own address, host name, processes and {@code /etc}. A guide's commands and
- * files therefore work on it unchanged. A script stands in for systemctl. Requires root.
+ * A machine made of Linux namespaces, with its own address, host name, processes and {@code /etc}. A guide's commands
+ * and files therefore work on it unchanged. A script stands in for systemctl. Requires root.
  */
 final class IsolatedMachine {
 
@@ -34,7 +34,10 @@ final class IsolatedMachine {
             if [ $1 != stop ]; then cd /; setsid $start >>/run/machine/$2.log 2>&1 </dev/null & echo $! >/run/$2.main; fi
             """;
 
-    /** This is process 1 of the machine. It exits when its standard input is closed, and the kernel then kills all others. */
+    /**
+     * This is process 1 of the machine. It exits when its standard input is closed, and the kernel then kills all
+     * others.
+     */
     private static final String BOOT = """
             mkdir etc work bin
             mount -t overlay overlay -o lowerdir=/etc,upperdir=$PWD/etc,workdir=$PWD/work /etc

@@ -39,8 +39,9 @@ class KubernetesClusterIT extends DcsClusterContract {
      */
     private static final Pattern ADDED = Pattern.compile("pgregent.org/.*|regent_.*|control-plane.*|nodeName");
 
-    private static final Pattern VARYING = Pattern.compile(
-            ".*/(uid|resourceVersion|ip|initialize|optime|slots/.*|.*_url|.*_lsn|xlog_location|history/1|acquireTime|renewTime|history/3)");
+    private static final Pattern VARYING =
+            Pattern.compile(".*/(uid|resourceVersion|ip|initialize|optime|slots/.*|.*_url"
+                    + "|.*_lsn|xlog_location|history/1|acquireTime|renewTime|history/3)");
 
     @Override
     ExternalDcs open(Path directory) throws Exception {

@@ -19,10 +19,11 @@ import org.pgregent.soak.check.History;
 import org.pgregent.soak.client.Workload;
 
 /**
- * Takes one cluster through the main events of its life while clients write, and checks their rows after each. bin/soak runs
- * the same events in random order. No other test of .ci/run has machines on which these commands could run.
+ * Takes one cluster through the main events of its life while clients write, and checks their rows after each. bin/soak
+ * runs the same events in random order. No other test of .ci/run has machines on which these commands could run.
  *
- * <p>The class has the tag "heavy" because each command must succeed at once, which it may not on an overloaded machine.
+ * <p>The class has the tag "heavy" because each command must succeed at once, which it may not on an overloaded
+ * machine.
  */
 @Tag("ci")
 @Tag("heavy")

@@ -348,10 +348,10 @@ class LogicalSlotsIT {
     }
 
     private static Set<String> consume(ClusterHarness harness, DemoNode primary) throws Exception {
-        return inserts(
-                harness.awaitValue(
-                        primary,
-                        "SELECT coalesce(string_agg(data || chr(10), ''), '') FROM pg_logical_slot_get_changes('events', NULL, NULL)"));
+        return inserts(harness.awaitValue(
+                primary,
+                "SELECT coalesce(string_agg(data || chr(10), ''),"
+                        + " '') FROM pg_logical_slot_get_changes('events', NULL, NULL)"));
     }
 
     private Set<String> decodedRows() throws IOException {

@@ -30,7 +30,10 @@ class LoginBadDaysIT {
     private static final String DISCONNECT_AGENT =
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'Patroni heartbeat'";
 
-    /** Starts a cluster with writers. Its agents use the superuser "agent", so that the test can still log in as "postgres". */
+    /**
+     * Starts a cluster with writers. Its agents use the superuser "agent", so that the test can still log in as
+     * "postgres".
+     */
     private static void start(ClusterHarness harness, String mode) throws Exception {
         SyncSteps.inMode(harness, mode).withDynamic("primary_start_timeout", 10).started();
         // Before creating the role "agent", wait until /primary returns 200. In strict synchronous mode, a new primary
@@ -51,7 +54,8 @@ class LoginBadDaysIT {
             harness.signalAgent(node, "HUP");
             harness.awaitValue(
                     node,
-                    "SELECT 1 FROM pg_stat_activity WHERE usename = 'agent' AND application_name = 'Patroni heartbeat'");
+                    "SELECT 1 FROM pg_stat_activity WHERE usename ="
+                            + " 'agent' AND application_name = 'Patroni heartbeat'");
         }
         if (!mode.equals("off")) {
             SyncSteps.awaitVoters(harness, mode.equals("quorum") ? "/quorum" : "/sync", mode.equals("quorum") ? 2 : 1);

@@ -68,7 +68,9 @@ class LostKeysIT {
         }
     }
 
-    /** No renewal is due for 100 s, so the agent registers the cluster again before it learns that its lease is gone. */
+    /**
+     * No renewal is due for 100 s, so the agent registers the cluster again before it learns that its lease is gone.
+     */
     @Test
     void aHealthyPrimaryKeepsRunningWhenTheDcsLosesItsKeysAndLeases() throws Exception {
         try (EtcdServer etcd = EtcdServer.start();
@@ -98,8 +100,8 @@ class LostKeysIT {
     }
 
     /**
-     * Deleting the keys leaves the primary's lease intact. Its agent renews that lease once more and then hangs, and the
-     * standbys cannot see that the primary still runs.
+     * Deleting the keys leaves the primary's lease intact. Its agent renews that lease once more and then hangs, and
+     * the standbys cannot see that the primary still runs.
      */
     @Test
     void aRenewalAfterTheDeletionOfAllKeysCausesNoSplitBrain() throws Exception {
@@ -113,7 +115,8 @@ class LostKeysIT {
             harness.awaitWritesOn(old, System.nanoTime());
             String sessions = harness.awaitValue(
                     old,
-                    "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')");
+                    "SELECT string_agg(pid::text, ' ') FROM pg_stat_activity WHERE backend_type ="
+                            + " 'client backend' AND application_name <> current_setting('application_name')");
             String walSender = harness.awaitValue(old, "SELECT pid FROM pg_stat_replication");
 
             harness.freezeAgent(old);
@@ -175,8 +178,8 @@ class LostKeysIT {
     }
 
     /**
-     * The node that ran initdb loses the leader key when the DCS first loses its data. After the second loss, it must not
-     * take the key without an election, as it did after initdb. The simulator found this case with seed 1244001160.
+     * The node that ran initdb loses the leader key when the DCS first loses its data. After the second loss, it must
+     * not take the key without an election, as it did after initdb. The simulator found this case with seed 1244001160.
      */
     @Test
     void theNodeThatRanInitdbWaitsForThePrimaryAfterTheDcsLosesItsData() throws Exception {
@@ -223,8 +226,8 @@ class LostKeysIT {
     }
 
     /**
-     * The former primary was shut down or has crashed. In the third case, the stale standby has found the DCS empty long
-     * before the former primary returns. The simulator found two of them with seeds 1257006101 and 1265005723.
+     * The former primary was shut down or has crashed. In the third case, the stale standby has found the DCS empty
+     * long before the former primary returns. The simulator found two of them with seeds 1257006101 and 1265005723.
      */
     @ParameterizedTest
     @ValueSource(strings = {"shut down", "crashed", "late"})
@@ -309,8 +312,8 @@ class LostKeysIT {
     }
 
     /**
-     * Creates a bin_dir in which {@code postgres} is a wrapper script. If the file {@link #freezePidFile} contains a pid,
-     * the script sends SIGSTOP to that process (the agent) when the server starts.
+     * Creates a bin_dir in which {@code postgres} is a wrapper script. If the file {@link #freezePidFile} contains a
+     * pid, the script sends SIGSTOP to that process (the agent) when the server starts.
      */
     private Path createBinDir(DemoNode node) {
         try {

@@ -185,7 +185,8 @@ class LostLeaderIT {
         ClusterHarness.run(
                 "bash",
                 "-ec",
-                "cd %s; chmod 755 .; truncate -s 1G image; mkfs.ext4 -q image; mount -o loop image volume; chmod 777 volume"
+                ("cd %s; chmod 755 .; truncate -s 1G image; mkfs.ext4 -q image;"
+                                + " mount -o loop image volume; chmod 777 volume")
                         .formatted(directory));
         try (EtcdServer etcd = EtcdServer.start();
                 ClusterHarness harness = pair("hanging-volume", "on", etcd).withDynamic("primary_start_timeout", 10)) {

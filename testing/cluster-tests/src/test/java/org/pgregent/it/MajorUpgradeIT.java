@@ -44,9 +44,9 @@ class MajorUpgradeIT {
         create();
         DocPage page = cluster.page("upgrading.md");
         Machine n1 = cluster.node(1);
-        n1.run(
-                "regentctl backup enable --repo /var/lib/pgbackrest; regentctl edit-config --force -p wal_level=logical -s slots.barman.type=physical -s postgresql.backup.drill_days=0"
-                        + " -s slots.feed.database=postgres -s slots.feed.plugin=pgoutput");
+        n1.run("regentctl backup enable --repo /var/lib/pgbackrest; regentctl edit-config --force -p"
+                + " wal_level=logical -s slots.barman.type=physical -s postgresql.backup.drill_days=0"
+                + " -s slots.feed.database=postgres -s slots.feed.plugin=pgoutput");
         n1.await(HEALTH, "restart of n1, n2, n3");
         n1.run("regentctl restart --rolling --force");
         Machine primary = cluster.primary();
@@ -55,14 +55,14 @@ class MajorUpgradeIT {
             machine.sql("ALTER SYSTEM SET work_mem = '7MB'; SELECT pg_reload_conf()");
         }
 
-        primary.sql(
-                "CREATE FUNCTION own() RETURNS int IMMUTABLE RETURN 1; ALTER FUNCTION own OWNER TO app; CREATE SUBSCRIPTION fed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)");
+        primary.sql("CREATE FUNCTION own() RETURNS int IMMUTABLE RETURN 1; ALTER FUNCTION own OWNER TO app;"
+                + " CREATE SUBSCRIPTION fed CONNECTION '' PUBLICATION p WITH (connect = false, slot_name = NONE)");
         assertThat(n1.start(page.block("--check"), "").exitsWith(1))
                 .contains("[app] own some", "subscription fed")
                 .doesNotContain("Copying the schema");
         cluster.node(2).run("echo 'hostssl all all all md5 clientcert=1' >>/var/lib/postgresql/15/ha/pg_hba.conf");
-        primary.sql(
-                "DROP SUBSCRIPTION fed; DROP FUNCTION own; CREATE TABLE odd (f regproc); ALTER SYSTEM SET vacuum_defer_cleanup_age = 1");
+        primary.sql("DROP SUBSCRIPTION fed; DROP FUNCTION own; CREATE TABLE odd (f regproc);"
+                + " ALTER SYSTEM SET vacuum_defer_cleanup_age = 1");
         assertThat(n1.start(page.block("--check"), "").exitsWith(1))
                 .contains("odd.f", "n2: version 18 does not start", "vacuum_defer_cleanup_age", "--drop-logical-slots");
         cluster.node(2).run("sed -i /clientcert/d /var/lib/postgresql/15/ha/pg_hba.conf");
@@ -85,8 +85,8 @@ class MajorUpgradeIT {
             upgraded.awaitTrue("count(*) = 2 FROM pg_replication_slots WHERE slot_name IN ('feed', 'barman')");
             upgraded.awaitTrue("last_analyze IS NOT NULL FROM pg_stat_user_tables WHERE relname = 'kept'");
             upgraded.await("regentctl backup verify", "has passed");
-            cluster.onAll(
-                    "! grep 'bootstrapped from' /run/agent.log && test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
+            cluster.onAll("! grep 'bootstrapped from' /run/agent.log && test -z \"$(find"
+                    + " /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
             for (Machine standby : cluster.except(upgraded)) {
                 standby.await("regentctl switchover --force --candidate " + standby.name, "Successfully");
                 standby.awaitStandbys();
@@ -101,8 +101,8 @@ class MajorUpgradeIT {
         assertThat(n1.start("regentctl restore --replace-cluster", "main\n").exitsWith(1))
                 .contains("from before a major upgrade");
         n1.await("regentctl restore --discard", "no restored copy");
-        n1.run(
-                "systemctl stop pgregent; mv /usr/lib/postgresql/15/bin/postgres /tmp; regent --validate-config /etc/pgregent; systemctl start pgregent");
+        n1.run("systemctl stop pgregent; mv /usr/lib/postgresql/15/bin/postgres /tmp;"
+                + " regent --validate-config /etc/pgregent; systemctl start pgregent");
         n1.await(HEALTH, "^OK");
 
         for (Machine lost : cluster.nodes()) {
@@ -126,7 +126,8 @@ class MajorUpgradeIT {
         }
         primary.await(HEALTH, "^OK");
         primary.start(
-                "sudo -u postgres /usr/lib/postgresql/18/bin/pg_recvlogical -h /tmp -d app -S feed --start -F1 -s1 -f /tmp/feed",
+                "sudo -u postgres /usr/lib/postgresql/18/bin/pg_recvlogical"
+                        + " -h /tmp -d app -S feed --start -F1 -s1 -f /tmp/feed",
                 "");
         upgradeUnderLoad(command, version);
         String commits = primary.sql("\\c app\nSELECT count(*) FROM pgbench_history");
@@ -137,8 +138,8 @@ class MajorUpgradeIT {
         Machine primary = cluster.primary();
         Machine client = cluster.node(1);
         String connect = CLIENT + client.address + "; ";
-        primary.sql(
-                "DROP TABLE IF EXISTS cache; CREATE UNLOGGED TABLE cache (id int PRIMARY KEY); INSERT INTO cache VALUES (1)");
+        primary.sql("DROP TABLE IF EXISTS cache; CREATE UNLOGGED TABLE cache (id int PRIMARY KEY);"
+                + " INSERT INTO cache VALUES (1)");
         client.await(connect + "pgbench -iq --index-tablespace=space", "done");
         cluster.onAll(": >/run/agent.log");
         SetupProcess load =
@@ -215,8 +216,9 @@ class MajorUpgradeIT {
 
         // Nor must a held standby that somebody has started meanwhile.
         n1.run(upgrade.replace("18", "19") + " --hold n1");
-        n1.run(
-                "systemctl stop pgregent; for action in start promote stop; do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D /var/lib/postgresql/15/ha -l /tmp/log; done; : >/run/agent.log; systemctl start pgregent");
+        n1.run("systemctl stop pgregent; for action in start promote stop;"
+                + " do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D"
+                + " /var/lib/postgresql/15/ha -l /tmp/log; done; : >/run/agent.log; systemctl start pgregent");
         n1.await("cat /run/agent.log", "keeps the former version");
         n1.start("regentctl upgrade --finish", "y\ny\n").succeeds();
         n1.run("grep 'has run since the upgrade' /run/agent.log");
@@ -291,13 +293,13 @@ class MajorUpgradeIT {
         n1.run("pg_createcluster --start --locale C.UTF-8 --logfile /tmp/log 15 main");
         n1.sql("CREATE TABLE kept AS SELECT 1 AS id");
         DisasterIT.join(n1.start("regent init --adopt --yes --address " + n1.address, ""), cluster.except(n1));
-        n1.run(
-                "regentctl backup enable --repo /var/lib/pgbackrest --force; regentctl edit-config --force -s postgresql.backup.drill_days=0; regentctl switchover --force --candidate n1 || true");
+        n1.run("regentctl backup enable --repo /var/lib/pgbackrest --force; regentctl edit-config --force"
+                + " -s postgresql.backup.drill_days=0; regentctl switchover --force --candidate n1 || true");
         assertThat(cluster.primary()).isSameAs(n1);
         // Many guides for Patroni leave such a file behind.
         cluster.node(2)
-                .run(
-                        "install -d -o postgres /etc/postgresql/15/main{,/conf.d}; echo \"data_directory = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
+                .run("install -d -o postgres /etc/postgresql/15/main{,/conf.d}; echo \"data_directory"
+                        + " = '/var/lib/postgresql/15/ha/'\" >/etc/postgresql/15/main/postgresql.conf");
         // A user waits until the check has passed, and then plants code for pg_upgrade to run.
         n1.sql("CREATE USER app; CREATE DATABASE U&\"-\\00e4 %s\" OWNER app");
         SetupProcess checked = n3.start(

@@ -9,7 +9,9 @@ import java.util.Map;
 import java.util.Optional;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Starts Patroni on the given nodes, and exchanges it for pgregent and back, as docs/coming-from-patroni.md describes. */
+/**
+ * Starts Patroni on the given nodes, and exchanges it for pgregent and back, as docs/coming-from-patroni.md describes.
+ */
 final class MixedAgents implements AutoCloseable {
 
     private final ClusterHarness harness;

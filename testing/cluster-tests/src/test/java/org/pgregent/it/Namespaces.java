@@ -70,7 +70,10 @@ final class Namespaces implements AutoCloseable {
                         .formatted(from.host().address(), match));
     }
 
-    /** Drops the packets of the connections that are now open to this port of the node, as a firewall does that has forgotten them. */
+    /**
+     * Drops the packets of the connections that are now open to this port of the node, as a firewall does that has
+     * forgotten them.
+     */
     void forgetConnections(DemoNode node, int port) throws IOException, InterruptedException {
         run(node.host().prefix(), """
                 for client in $(ss -Htn state established sport = :%1$d | sed 's/ *$//; s/.*://'); do

@@ -27,7 +27,10 @@ public final class NodeSignals {
         }
     }
 
-    /** Sends the signal to the postmaster's children whose process title contains the given text, such as {@code startup}. */
+    /**
+     * Sends the signal to the postmaster's children whose process title contains the given text, such as {@code
+     * startup}.
+     */
     public static void toPostgresChild(DemoNode node, String titlePart, String signal)
             throws IOException, InterruptedException {
         Optional<ProcessHandle> postmaster = LocalProcesses.postmaster(node.dataDir());

@@ -131,11 +131,9 @@ public class OperationsIT {
         assertThat(restart(replica, far)).isEqualTo("202 Restart scheduled");
         assertThat(restart(replica, far)).isEqualTo("409 Another restart is already scheduled");
         harness.await("the scheduled restart in /patroni", () -> hasStatusField(replica, "scheduled_restart"));
-        harness.await(
-                "the scheduled restart in the DCS",
-                () -> request(leader, "GET", "/cluster", "")
-                        .contains(
-                                "\"scheduled_restart\": {\"schedule\": \"2037-01-01T00:00:00+00:00\", \"postmaster_start_time\""));
+        harness.await("the scheduled restart in the DCS", () -> request(leader, "GET", "/cluster", "")
+                .contains("\"scheduled_restart\": {\"schedule\":"
+                        + " \"2037-01-01T00:00:00+00:00\", \"postmaster_start_time\""));
         assertThat(request(replica, "DELETE", "/restart", "")).isEqualTo("200 scheduled restart deleted");
         assertThat(request(replica, "DELETE", "/restart", "")).isEqualTo("404 no restarts are scheduled");
 

@@ -207,7 +207,10 @@ class PatroniCompatibilityIT {
                                 .toString());
     }
 
-    /** Returns a check of a regentctl command. The command uses the third node's configuration, because that node is never stopped. */
+    /**
+     * Returns a check of a regentctl command. The command uses the third node's configuration, because that node is
+     * never stopped.
+     */
     private Check command(Map<String, Object> captured) {
         String arguments = captured.get("args").toString();
         List<String> command =

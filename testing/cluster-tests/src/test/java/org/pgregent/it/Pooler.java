@@ -48,7 +48,9 @@ public final class Pooler implements AutoCloseable {
     private final List<String> command;
     private final List<Process> processes = new ArrayList<>();
 
-    /** Starts a pooler that all agents manage, and that connects through HAProxy. Call this before starting the agents. */
+    /**
+     * Starts a pooler that all agents manage, and that connects through HAProxy. Call this before starting the agents.
+     */
     public static Pooler before(Haproxy haproxy, ClusterHarness harness) throws Exception {
         String target = "host=127.0.0.1 port=" + haproxy.writePort();
         Pooler pooler = new Pooler(harness, "shared", "[databases]\n* = " + target + "\n");
@@ -154,8 +156,8 @@ public final class Pooler implements AutoCloseable {
         harness.await("the pooler to lead to " + node.name(), () -> {
             try (Connection connection = connect();
                     Statement statement = connection.createStatement();
-                    ResultSet row = statement.executeQuery(
-                            "SELECT host(inet_server_addr()) || ':' || inet_server_port() WHERE NOT pg_is_in_recovery()")) {
+                    ResultSet row = statement.executeQuery("SELECT host(inet_server_addr()) || ':' ||"
+                            + " inet_server_port() WHERE NOT pg_is_in_recovery()")) {
                 return row.next() && row.getString(1).equals(node.at(node.postgresPort()));
             } catch (SQLException notYet) {
                 return false;
@@ -163,7 +165,9 @@ public final class Pooler implements AutoCloseable {
         });
     }
 
-    /** The results of pgbench. A latency counts from the start of the transaction, not from its place in the schedule. */
+    /**
+     * The results of pgbench. A latency counts from the start of the transaction, not from its place in the schedule.
+     */
     public record Load(long transactions, Duration longestLatency) {}
 
     public interface Work {

@@ -152,7 +152,9 @@ class PowerFailureBadDaysIT extends ClustersOnEtcd {
         }
     }
 
-    /** A standby cluster elects its leader without votes, so that node may lack commits when the demotion is canceled. */
+    /**
+     * A standby cluster elects its leader without votes, so that node may lack commits when the demotion is canceled.
+     */
     @Test
     void aDemotionIsCanceledWhileTheOnlyRunningVoterLacksACommit() throws Exception {
         try (ClusterHarness harness = SyncSteps.inMode(cluster("canceled-demotion", 3, Map.of()), "quorum")

@@ -148,7 +148,8 @@ class RejoinBadDaysIT extends ClustersOnEtcd {
                 writing.execute("BEGIN; SELECT pg_logical_emit_message(true, 'x', repeat('x', 100000))");
                 String flushed = harness.awaitValue(
                         old,
-                        "SELECT l FROM pg_current_wal_flush_lsn() l WHERE pg_current_wal_insert_lsn() - l BETWEEN 1 AND 8192");
+                        "SELECT l FROM pg_current_wal_flush_lsn() l WHERE"
+                                + " pg_current_wal_insert_lsn() - l BETWEEN 1 AND 8192");
                 for (DemoNode standby : harness.nodesExcept(old)) {
                     harness.awaitValue(standby, "SELECT 1 WHERE pg_last_wal_receive_lsn() = '" + flushed + "'");
                 }

@@ -40,7 +40,8 @@ class RejoinIT {
     static void stopSendingWal(ClusterHarness harness, DemoNode primary) throws Exception {
         String[] senders = harness.awaitValue(
                         primary,
-                        "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE state = 'streaming' HAVING count(*) = "
+                        "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication"
+                                + " WHERE state = 'streaming' HAVING count(*) = "
                                 + harness.nodesExcept(primary).size())
                 .split(" ");
         for (String sender : senders) {
@@ -165,7 +166,8 @@ class RejoinIT {
     }
 
     /**
-     * Reads the command line from {@code /proc}. ProcessHandle.info() omits the command line if it cannot see the executable, as happens for another user's process in a container.
+     * Reads the command line from {@code /proc}. ProcessHandle.info() omits the command line if it cannot see the
+     * executable, as happens for another user's process in a container.
      */
     private static String commandLine(ProcessHandle process) {
         try {

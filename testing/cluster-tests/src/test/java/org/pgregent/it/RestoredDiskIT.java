@@ -21,7 +21,9 @@ import org.pgregent.dcs.etcd.EtcdServer;
 import org.pgregent.dcs.testkit.TestedPostgres;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** A node's disk returns to an earlier state, or has WAL that cannot be replayed. Each test needs its own mode or size. */
+/**
+ * A node's disk returns to an earlier state, or has WAL that cannot be replayed. Each test needs its own mode or size.
+ */
 @Tag("failover")
 @Tag("rejoin")
 @Execution(ExecutionMode.CONCURRENT)
@@ -150,7 +152,8 @@ class RestoredDiskIT {
             commit(harness, primary, "early");
             String[] place = harness.awaitValue(
                             primary,
-                            "SELECT file_name || ' ' || file_offset FROM pg_walfile_name_offset(pg_current_wal_flush_lsn() + 100)")
+                            "SELECT file_name || ' ' || file_offset FROM"
+                                    + " pg_walfile_name_offset(pg_current_wal_flush_lsn() + 100)")
                     .split(" ");
             commit(harness, primary, "night");
             harness.awaitValue(healthy, "SELECT 1 FROM night WHERE n = 199");
@@ -191,7 +194,8 @@ class RestoredDiskIT {
                     .isBlank());
             shell(
                     stale,
-                    "runuser -u $(stat -c %%U data) -- sh -c '%1$s/pg_ctl start -D data -l data/by-hand.log && %1$s/pg_ctl promote -D data'"
+                    ("runuser -u $(stat -c %%U data) -- sh -c '%1$s/pg_ctl start"
+                                    + " -D data -l data/by-hand.log && %1$s/pg_ctl promote -D data'")
                             .formatted(TestedPostgres.binDir()));
             harness.start(stale);
             awaitPrimary(harness, stale);

@@ -54,8 +54,8 @@ class RotationGuideIT {
         n1.sql("CREATE USER app PASSWORD 'secret'; CREATE TABLE kept (step text); GRANT ALL ON kept TO app");
         // An adopted database may still hash passwords with MD5, which pg_hba.conf does not accept for the agent's
         // roles.
-        n1.run(
-                "regentctl edit-config -p work_mem=7MB -p password_encryption=md5 -p authentication_timeout=600 --force");
+        n1.run("regentctl edit-config -p work_mem=7MB -p"
+                + " password_encryption=md5 -p authentication_timeout=600 --force");
         // The role remains after the pooler was disabled, and no agent changes its password then.
         n1.sql("SET password_encryption = 'scram-sha-256'; CREATE USER pgregent_pooler PASSWORD 'stolen'");
         stolen.run("regentctl edit-config -p archive_cleanup_command='true planted' --force");
@@ -146,7 +146,8 @@ class RotationGuideIT {
                     .isEqualTo("not authenticated");
             // The thief trusts the new CA, and the quorum still does not accept the certificate.
             assertThat(stolen.start(
-                                    "cd /etc/pgregent; echo srvr | timeout 20 openssl s_client -quiet -cert node.crt -key node.key -connect %s:2181"
+                                    ("cd /etc/pgregent; echo srvr | timeout 20 openssl s_client"
+                                                    + " -quiet -cert node.crt -key node.key -connect %s:2181")
                                             .formatted(member.address),
                                     "")
                             .exitsWith(1))

@@ -167,7 +167,9 @@ class SetupIT {
             return run(
                             "sh",
                             "-c",
-                            "openssl s_client -connect %s:%s -CAfile %s/ca.crt -cert %3$s/node.crt -key %3$s/node.key -verify_ip %1$s -verify_return_error %s 2>/dev/null | openssl x509 -noout -serial"
+                            ("openssl s_client -connect %s:%s -CAfile %s/ca.crt -cert"
+                                            + " %3$s/node.crt -key %3$s/node.key -verify_ip %1$s"
+                                            + " -verify_return_error %s 2>/dev/null | openssl x509 -noout -serial")
                                     .formatted(address, on, etc, options))
                     .succeeds();
         }
@@ -177,7 +179,9 @@ class SetupIT {
             run(
                             "sh",
                             "-c",
-                            "cd $0 && short=$(openssl x509 -x509toreq -in node.crt -key node.key -copy_extensions copy | openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey $1/ca.key -set_serial 1 -days $2) && echo \"$short\" >node.crt",
+                            "cd $0 && short=$(openssl x509 -x509toreq -in node.crt -key node.key"
+                                    + " -copy_extensions copy | openssl x509 -req -copy_extensions copy -CA ca.crt"
+                                    + " -CAkey $1/ca.key -set_serial 1 -days $2) && echo \"$short\" >node.crt",
                             etc.toString(),
                             issuer.etc.toString(),
                             "" + days)
@@ -244,9 +248,8 @@ class SetupIT {
             assertThat(each.succeeds())
                     .contains("main is up: n1 primary, n2 standby, n3 standby.", "loss of one machine");
         }
-        assertThat(
-                        n1.sql(
-                                "SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl USING (pid) WHERE ssl AND sync_state = 'quorum'"))
+        assertThat(n1.sql("SELECT count(*) FROM pg_stat_replication JOIN pg_stat_ssl"
+                        + " USING (pid) WHERE ssl AND sync_state = 'quorum'"))
                 .isEqualTo("2");
         assertThat(n1.sql("SHOW data_checksums")).isEqualTo("on");
         assertThat(n1.ctl("show-config").succeeds()).contains("failsafe_mode: true", "use_pg_rewind: true");
@@ -369,9 +372,8 @@ class SetupIT {
 
         assertThat(n2.sql("SELECT answer, current_setting('work_mem') FROM kept"))
                 .isEqualTo("42|7MB");
-        assertThat(
-                        n1.sql(
-                                "SELECT to_char('01/02/2024'::date, 'Mon'), current_setting('TimeZone'), current_setting('app.tenant')"))
+        assertThat(n1.sql("SELECT to_char('01/02/2024'::date, 'Mon'),"
+                        + " current_setting('TimeZone'), current_setting('app.tenant')"))
                 .isEqualTo("Feb|Europe/Berlin|x");
         assertThat(n2.sql("SHOW data_directory")).endsWith("/ha");
         assertThat(n1.sql("SELECT slot_name FROM pg_replication_slots")).contains("backup");
@@ -562,7 +564,8 @@ class SetupIT {
         n1.run(
                         "sh",
                         "-c",
-                        "cp $0/n1/* $1 && cd $1 && chown root:postgres * && chmod 600 * && chmod 640 *.yml *.crt node.key",
+                        "cp $0/n1/* $1 && cd $1 && chown root:postgres *"
+                                + " && chmod 600 * && chmod 640 *.yml *.crt node.key",
                         out.toString(),
                         n1.etc.toString())
                 .succeeds();
@@ -577,7 +580,8 @@ class SetupIT {
         n1.run(
                         "sh",
                         "-c",
-                        "$0 -c $1 show-config | sed 's/all all all/all app all/' | $0 -c $1 edit-config --force --replace -",
+                        "$0 -c $1 show-config | sed 's/all all all/all app"
+                                + " all/' | $0 -c $1 edit-config --force --replace -",
                         BuildArtifacts.command("regentctl").toString(),
                         n1.etc.toString())
                 .succeeds();

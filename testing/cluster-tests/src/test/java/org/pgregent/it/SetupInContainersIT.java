@@ -125,8 +125,8 @@ class SetupInContainersIT {
         if (!lost.equals("n1")) {
             on("n1", printed("switchover") + " --force --candidate " + lost).succeeds();
         }
-        String standbys =
-                "su - postgres -c \"psql -XAtc 'SELECT sync_state FROM pg_stat_replication'\" | grep -c quorum | grep -x 2";
+        String standbys = "su - postgres -c \"psql -XAtc 'SELECT sync_state FROM"
+                + " pg_stat_replication'\" | grep -c quorum | grep -x 2";
         SetupProcess.await(
                 "both standbys to follow " + lost,
                 () -> on(lost, standbys).process().waitFor() == 0);
@@ -171,7 +171,8 @@ class SetupInContainersIT {
             String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
             on(
                             name,
-                            "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/' /next/DEBIAN/control && dpkg-deb -Znone -b /next")
+                            "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/'"
+                                    + " /next/DEBIAN/control && dpkg-deb -Znone -b /next")
                     .succeeds();
             assertThat(on(name, "dpkg -i /next.deb").succeeds()).contains("pause --wait", "systemctl restart pgregent");
             assertThat(on(name, "systemctl restart pgregent && systemctl show -p MainPID pgregent")
@@ -213,7 +214,8 @@ class SetupInContainersIT {
         String url = init.awaitOutput("postgresql://\\S+:6432/\\S+").replace("/postgres?", "/app?");
         on(
                         "n1",
-                        "su - postgres -c \"psql -c \\\"CREATE USER app PASSWORD 'secret'\\\" -c 'CREATE DATABASE app OWNER app' -c 'TABLE pg_stat_statements'\"")
+                        "su - postgres -c \"psql -c \\\"CREATE USER app PASSWORD 'secret'\\\""
+                                + " -c 'CREATE DATABASE app OWNER app' -c 'TABLE pg_stat_statements'\"")
                 .succeeds();
         String pgbench = "cd /etc/pgregent; PGUSER=app PGPASSWORD=secret pgbench '" + url + "' ";
         on("n3", pgbench + "-iq").succeeds();
@@ -319,7 +321,8 @@ class SetupInContainersIT {
         // The label lets bin/dev/test-containers remove the containers of a killed test.
         String run = "run -dt --name %s --hostname %s --network %s --label org.testcontainers=true --cap-add SYS_ADMIN"
                 + (network.equals("bridge") ? "" : " --network-alias %2$s.example")
-                + " --security-opt apparmor=unconfined --cgroupns private --tmpfs /run --tmpfs /run/lock --shm-size 256m"
+                + " --security-opt apparmor=unconfined --cgroupns private"
+                + " --tmpfs /run --tmpfs /run/lock --shm-size 256m"
                 + " -e container=docker pgregent-test-systemd sh -c";
         return Stream.concat(Stream.of(run.formatted(name, hostname, network).split(" ")), Stream.of(BOOT))
                 .toArray(String[]::new);

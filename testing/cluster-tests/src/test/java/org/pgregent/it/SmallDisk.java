@@ -37,9 +37,9 @@ final class SmallDisk implements AutoCloseable {
     private static void run(String... command) throws IOException, InterruptedException {
         int code = new ProcessBuilder(command).inheritIO().start().waitFor();
         if (code != 0) {
-            throw new IOException(
-                    String.join(" ", command) + " failed with " + code
-                            + ": this test mounts a file system, which requires root and, in a container, the privilege to mount");
+            throw new IOException(String.join(" ", command) + " failed with " + code
+                    + ": this test mounts a file system, which requires root and,"
+                    + " in a container, the privilege to mount");
         }
     }
 

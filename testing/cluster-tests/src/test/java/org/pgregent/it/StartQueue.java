@@ -8,8 +8,9 @@ import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
 /**
- * Lets the clusters of all test JVMs start one after another, each when the processors have time to spare. A cluster uses
- * up to half a core even while it only waits, so too many clusters would slow each other down until their leases expire.
+ * Lets the clusters of all test JVMs start one after another, each when the processors have time to spare. A cluster
+ * uses up to half a core even while it only waits, so too many clusters would slow each other down until their leases
+ * expire.
  */
 final class StartQueue {
 

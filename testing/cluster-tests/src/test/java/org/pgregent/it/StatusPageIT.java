@@ -16,7 +16,10 @@ import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.launcher.demo.DemoNode;
 
-/** Watches the status page in Chromium through a failover and a DCS outage. The screenshots are in {@code target/status-page}. */
+/**
+ * Watches the status page in Chromium through a failover and a DCS outage. The screenshots are in {@code
+ * target/status-page}.
+ */
 @Tag("health")
 @Timeout(900)
 class StatusPageIT {

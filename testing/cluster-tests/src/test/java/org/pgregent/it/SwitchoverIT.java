@@ -38,7 +38,9 @@ public class SwitchoverIT {
     private static final int MAX_ATTEMPTS = 3;
 
     /**
-     * Sends a REST request and returns the status code and body. Retries while the agent reports that the DCS did not respond. Freezing an agent also freezes its embedded ZooKeeper server, and the quorum may need a moment to recover.
+     * Sends a REST request and returns the status code and body. Retries while the agent reports that the DCS did not
+     * respond. Freezing an agent also freezes its embedded ZooKeeper server, and the quorum may need a moment to
+     * recover.
      */
     public static String request(DemoNode node, String method, String path, String body)
             throws IOException, InterruptedException {
@@ -105,7 +107,9 @@ public class SwitchoverIT {
         return requestHandover(harness, () -> request(node, "POST", path, body));
     }
 
-    /** bin/test counts these lines in its summary, so that a switchover that often needs a second attempt is noticed. */
+    /**
+     * bin/test counts these lines in its summary, so that a switchover that often needs a second attempt is noticed.
+     */
     static void reportRepetition(String answer) {
         System.out.println(
                 "REPEATED: a switchover or failover, after: " + answer.strip().replaceAll("(?s).*\n", ""));

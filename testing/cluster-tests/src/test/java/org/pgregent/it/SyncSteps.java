@@ -33,7 +33,8 @@ public final class SyncSteps {
 
     /**
      * Waits until exactly {@code count} nodes return 200 for a health check such as {@code /sync} or {@code /quorum},
-     * and returns them. A node is not counted while its status contains {@code regent_abstains}. Such a node cannot vote in a leader election, because its WAL position may be behind commits that it has confirmed.
+     * and returns them. A node is not counted while its status contains {@code regent_abstains}. Such a node cannot
+     * vote in a leader election, because its WAL position may be behind commits that it has confirmed.
      */
     public static List<DemoNode> awaitVoters(ClusterHarness harness, String path, int count) throws Exception {
         List<DemoNode> voters = new ArrayList<>();

@@ -113,7 +113,9 @@ class SynchronousBadDaysIT {
         }
     }
 
-    /** The checkpointer, which decides whether commits wait for a standby, loads no configuration during that command. */
+    /**
+     * The checkpointer, which decides whether commits wait for a standby, loads no configuration during that command.
+     */
     @Test
     void theArchiveCleanupCommandHangsOnTheCandidateInStrictMode() throws Exception {
         try (ExternalDcs dcs = new EtcdClusterIT().open(directory);
@@ -153,8 +155,8 @@ class SynchronousBadDaysIT {
     }
 
     /**
-     * The remaining standby must have the placeholder although strict mode was enabled after its start, and must get rid
-     * of it before its promotion. Otherwise commits would wait until its first checkpoint as the primary has ended.
+     * The remaining standby must have the placeholder although strict mode was enabled after its start, and must get
+     * rid of it before its promotion. Otherwise commits would wait until its first checkpoint as the primary has ended.
      */
     @Test
     void theLaggingStandbyIsPromotedManuallyAfterThePrimaryHasFailedInQuorumMode() throws Exception {

@@ -77,7 +77,8 @@ class SynchronousIT {
 
             patch(
                     harness,
-                    "{\"synchronous_mode\": false, \"postgresql\": {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
+                    "{\"synchronous_mode\": false, \"postgresql\":"
+                            + " {\"parameters\": {\"synchronous_standby_names\": \"*\"}}}");
             harness.await("the user's synchronous_standby_names", () -> harness.awaitValue(first, SHOW_STANDBY_NAMES)
                     .equals("*"));
             assertThat(key(harness, "sync")).isEmpty();
@@ -186,7 +187,8 @@ class SynchronousIT {
         DemoNode voter = awaitVoters(harness, "/sync", 1).get(0);
         patch(
                 harness,
-                "{\"maximum_lag_on_syncnode\": 1000000, \"postgresql\": {\"parameters\": {\"synchronous_commit\": \"remote_apply\"}}}");
+                "{\"maximum_lag_on_syncnode\": 1000000, \"postgresql\":"
+                        + " {\"parameters\": {\"synchronous_commit\": \"remote_apply\"}}}");
         harness.await("remote_apply", () -> harness.awaitValue(leader, "SHOW synchronous_commit")
                 .equals("remote_apply"));
         harness.execute(voter, "SELECT pg_wal_replay_pause()");

@@ -87,7 +87,8 @@ class TagsIT {
             harness.await("a standby's slot to be ready", () -> {
                 harness.query(
                         primary,
-                        "SELECT pg_log_standby_snapshot(), count(*) FROM pg_logical_slot_get_changes('orders', NULL, NULL)");
+                        "SELECT pg_log_standby_snapshot(),"
+                                + " count(*) FROM pg_logical_slot_get_changes('orders', NULL, NULL)");
                 return harness.getJson(primary, "/regent/explain").toString().contains("slots_ready=true");
             });
 
@@ -138,7 +139,8 @@ class TagsIT {
     private static void awaitSlots(ClusterHarness harness, DemoNode node, String names) throws Exception {
         harness.awaitValue(
                 node,
-                "SELECT 1 FROM pg_replication_slots WHERE NOT temporary HAVING string_agg(slot_name, ',' ORDER BY slot_name) = '"
+                "SELECT 1 FROM pg_replication_slots WHERE NOT temporary"
+                        + " HAVING string_agg(slot_name, ',' ORDER BY slot_name) = '"
                         + names + "'");
     }
 }

@@ -207,7 +207,9 @@ class TwoSitesIT {
         assertThat(page.run("west.yml promote-cluster", "y\n")).doesNotContain("Warning");
     }
 
-    /** The bootstrap section of the promoted site still names its former source, which has gone on with its own commits. */
+    /**
+     * The bootstrap section of the promoted site still names its former source, which has gone on with its own commits.
+     */
     @Test
     void aPromotedSiteIsNeitherDemotedByItsBootstrapSectionNorRewoundAfterADrill() throws Exception {
         startEast("sites-drill", ClusterHarness.SHORT_TTL);
@@ -472,7 +474,8 @@ class TwoSitesIT {
         harness.await("the slot to be synchronized", () -> {
             harness.query(
                     primary,
-                    "SELECT pg_log_standby_snapshot(), count(*) FROM pg_logical_slot_get_changes('orders', NULL, NULL)");
+                    "SELECT pg_log_standby_snapshot(),"
+                            + " count(*) FROM pg_logical_slot_get_changes('orders', NULL, NULL)");
             return harness.query(
                             other(east, primary), "SELECT 1 FROM pg_replication_slots WHERE synced AND NOT temporary")
                     .isPresent();
@@ -563,7 +566,8 @@ class TwoSitesIT {
                         && (site.size() == 1
                                 || harness.query(
                                                 other(site, node),
-                                                "SELECT sender_port FROM pg_stat_wal_receiver WHERE status = 'streaming'")
+                                                "SELECT sender_port FROM pg_stat_wal_receiver"
+                                                        + " WHERE status = 'streaming'")
                                         .equals(Optional.of("" + node.postgresPort())))) {
                     leader.set(node);
                 }

@@ -71,7 +71,8 @@ class WorkloadBadDaysIT extends SharedCluster {
         harness.execute(primary, "SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')");
         Process subscriber = background(
                 primary,
-                "exec pg_recvlogical -U postgres -d 'dbname=postgres options=-cwal_sender_timeout=0' -S cdc --start -f /dev/null");
+                "exec pg_recvlogical -U postgres -d 'dbname=postgres"
+                        + " options=-cwal_sender_timeout=0' -S cdc --start -f /dev/null");
         awaitSender("pg_recvlogical");
         ClusterHarness.signal("STOP", subscriber.pid());
 

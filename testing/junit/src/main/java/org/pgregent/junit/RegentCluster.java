@@ -113,14 +113,17 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
         }
 
         /**
-         * Removes the node as if its machine had lost power: its connections are not closed, and get no more answers. Its lease
-         * ends at once. Connections that were open stay silent after {@link #start} too.
+         * Removes the node as if its machine had lost power: its connections are not closed, and get no more answers.
+         * Its lease ends at once. Connections that were open stay silent after {@link #start} too.
          */
         public void loseMachine() {
             request("lose " + name);
         }
 
-        /** Holds back all traffic of PostgreSQL and the REST API until {@link #thaw}. The node keeps its lease, so there is no failover. */
+        /**
+         * Holds back all traffic of PostgreSQL and the REST API until {@link #thaw}. The node keeps its lease, so there
+         * is no failover.
+         */
         public void freeze() {
             request("freeze " + name);
         }
@@ -154,7 +157,8 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
     }
 
     /**
-     * Selects a major version of PostgreSQL that is installed where the Debian or RPM packages put it. The default is the newest.
+     * Selects a major version of PostgreSQL that is installed where the Debian or RPM packages put it. The default is
+     * the newest.
      *
      * @throws IllegalArgumentException if it is not installed
      */
@@ -196,7 +200,10 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
                 .collect(Collectors.joining(",", "jdbc:pgregent://", "/" + database));
     }
 
-    /** Returns a data source that follows the primary, behind a {@link SwitchoverGate}. It connects to the database postgres as the superuser. */
+    /**
+     * Returns a data source that follows the primary, behind a {@link SwitchoverGate}. It connects to the database
+     * postgres as the superuser.
+     */
     public DataSource dataSource() {
         return running().dataSource();
     }
@@ -291,11 +298,9 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
     /** The agents run in another JVM, which can give up root and can clean up after this one has been killed. */
     private void start(ExtensionContext context) throws IOException, InterruptedException {
         Optional<AsUser> user = AsUser.isRunningAsRoot()
-                ? Optional.of(
-                        AsUser.named("postgres")
-                                .orElseThrow(
-                                        () -> new IOException(
-                                                "PostgreSQL refuses to run as root: create the user postgres, or run the tests as another user")))
+                ? Optional.of(AsUser.named("postgres")
+                        .orElseThrow(() -> new IOException("PostgreSQL refuses to run as root: create the"
+                                + " user postgres, or run the tests as another user")))
                 : Optional.empty();
         Path directory = Files.createTempDirectory("pgregent-junit-").toRealPath();
         List<Integer> ports = Scratch.freePorts(ClusterProcess.PORTS_PER_NODE * size);

@@ -1,4 +1,7 @@
-/** A JUnit 5 extension that gives a test a cluster of real PostgreSQL servers; see {@link org.pgregent.junit.RegentCluster}. */
+/**
+ * A JUnit 5 extension that gives a test a cluster of real PostgreSQL servers; see {@link
+ * org.pgregent.junit.RegentCluster}.
+ */
 @NullMarked
 package org.pgregent.junit;
 

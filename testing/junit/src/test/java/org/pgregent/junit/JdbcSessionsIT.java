@@ -153,7 +153,9 @@ class JdbcSessionsIT {
                         SQLException.class, e -> assertThat(e.getSQLState()).isEqualTo(state));
     }
 
-    /** Each borrower leaves state that no library could copy, and borrows a second connection within its transaction. */
+    /**
+     * Each borrower leaves state that no library could copy, and borrows a second connection within its transaction.
+     */
     @ParameterizedTest
     @ValueSource(strings = {"HikariCP", "DBCP"})
     void aSwitchoverFailsNothingBehindTheGateAndThePoolInitializesEverySession(String kind) throws Exception {

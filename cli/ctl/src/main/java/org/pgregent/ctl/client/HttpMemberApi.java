@@ -101,7 +101,8 @@ public final class HttpMemberApi implements MemberApi {
     }
 
     /**
-     * Returns "user:password", or empty for GET requests outside /regent/, which need no credentials. A member's address in the DCS may be stale, so sending the password could reveal it to another machine.
+     * Returns "user:password", or empty for GET requests outside /regent/, which need no credentials. A member's
+     * address in the DCS may be stale, so sending the password could reveal it to another machine.
      */
     private Optional<String> credentials(String method, String url) {
         return config.credentials().filter(credentials -> !method.equals("GET") || url.contains("/regent/"));

@@ -21,7 +21,9 @@ public record Member(Map<String, Object> fields) {
         return role().equals("leader") || role().equals("standby_leader");
     }
 
-    /** Returns empty unless the field is a host name or an IP address, because callers put it into a connection string. */
+    /**
+     * Returns empty unless the field is a host name or an IP address, because callers put it into a connection string.
+     */
     public Optional<String> host() {
         return text("host").filter(HostAndPort::isHost);
     }

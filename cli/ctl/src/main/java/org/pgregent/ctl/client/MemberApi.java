@@ -44,9 +44,9 @@ public interface MemberApi {
             return Json.object(answer.body())
                     .filter(document -> answer.isOk() && document.containsKey(field))
                     .orElseThrow(
-                            () -> new CtlException(
-                                    url + " did not answer /regent/" + page + ", " + answer.describe()
-                                            + ": either it runs Patroni, or it accepts this request only from its own host or with the REST API credentials"));
+                            () -> new CtlException(url + " did not answer /regent/" + page + ", " + answer.describe()
+                                    + ": either it runs Patroni, or it accepts this request"
+                                    + " only from its own host or with the REST API credentials"));
         } catch (IOException e) {
             throw new CtlException(url + " is not reachable: " + FailureMessages.of(e), e);
         }

@@ -18,9 +18,9 @@ import org.pgregent.host.Deadline;
  */
 public record Poolers(List<HostPort> serving, List<String> missing, List<String> problems) {
 
-    public static final String SESSION_STATE =
-            "The pooler shares connections between transactions. Session state needs the direct URL: SET (also of a role or a tenant),\n"
-                    + "LISTEN, advisory locks and temporary tables. So do superusers.";
+    public static final String SESSION_STATE = "The pooler shares connections between transactions."
+            + " Session state needs the direct URL: SET (also of a role or a tenant),\n"
+            + "LISTEN, advisory locks and temporary tables. So do superusers.";
 
     public static final String DEBIAN_SERVICE = """
             Debian's package starts a PgBouncer of its own. Unless you use that one, run this on every database node:

@@ -8,7 +8,10 @@ import org.pgregent.admin.model.Secret;
 import org.pgregent.ctl.client.CtlException;
 import picocli.CommandLine.Option;
 
-/** The options that describe a backup repository. Secrets come from the environment or a prompt, because others can see a command line. */
+/**
+ * The options that describe a backup repository. Secrets come from the environment or a prompt, because others can see
+ * a command line.
+ */
 public final class RepositoryOptions {
 
     @Option(

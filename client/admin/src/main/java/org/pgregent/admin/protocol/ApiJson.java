@@ -38,7 +38,8 @@ import org.pgregent.admin.model.Secret;
 
 /**
  * Converts records to and from JSON. A field may be missing if it is an Optional, a collection, a boolean or a number.
- * Requests are read strictly, so that a misspelled option is not ignored. Everything else may come from a later version.
+ * Requests are read strictly, so that a misspelled option is not ignored. Everything else may come from a later
+ * version.
  */
 public final class ApiJson {
     private static final ObjectMapper MAPPER = JsonMapper.builder()

@@ -152,8 +152,8 @@ final class ClientPortGate {
         private long session;
 
         /**
-         * Signs the password in the response to the request for a session. Another thread sends that, so the replies to later
-         * requests can overtake it, and must wait here.
+         * Signs the password in the response to the request for a session. Another thread sends that, so the replies to
+         * later requests can overtake it, and must wait here.
          */
         final ChannelHandler signer = new ChannelOutboundHandlerAdapter() {
             private final List<Runnable> overtaking = new ArrayList<>();

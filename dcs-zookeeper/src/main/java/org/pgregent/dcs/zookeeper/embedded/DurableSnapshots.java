@@ -10,8 +10,8 @@ import org.apache.zookeeper.server.DataTree;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 
 /**
- * Flushes each snapshot to disk. ZooKeeper flushes only its transaction log, but refuses to load that without a snapshot. A
- * power failure in the first half minute of a quorum would thus leave no server that can start.
+ * Flushes each snapshot to disk. ZooKeeper flushes only its transaction log, but refuses to load that without a
+ * snapshot. A power failure in the first half minute of a quorum would thus leave no server that can start.
  */
 final class DurableSnapshots extends FileTxnSnapLog {
 
@@ -33,8 +33,8 @@ final class DurableSnapshots extends FileTxnSnapLog {
     }
 
     /**
-     * A server calls this while it shuts down, and tolerates only an IOException. Any other would end every attempt to shut it
-     * down, so that it could never be restarted.
+     * A server calls this while it shuts down, and tolerates only an IOException. Any other would end every attempt to
+     * shut it down, so that it could never be restarted.
      */
     @Override
     public long fastForwardFromEdits(DataTree tree, Map<Long, Integer> sessions, PlayBackListener listener)

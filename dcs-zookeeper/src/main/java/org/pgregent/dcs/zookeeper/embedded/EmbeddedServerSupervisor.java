@@ -24,7 +24,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its client port does not respond, if it leads without committing, or if it stays out of a quorum that the other servers have formed.
+ * Keeps the embedded ZooKeeper server running, and its ensemble's membership in line with the configuration. After a
+ * port conflict, a full disk or a thread crash, a server often hangs instead of exiting. So it is also restarted if its
+ * client port does not respond, if it leads without committing, or if it stays out of a quorum that the other servers
+ * have formed.
  */
 public final class EmbeddedServerSupervisor implements InProcessServer {
 
@@ -40,7 +43,9 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
     private static final Duration BACKOFF_MIN = Duration.ofSeconds(1);
     private static final Duration BACKOFF_MAX = Duration.ofSeconds(30);
 
-    /** The settings of this JVM's server. There can be only one, because ZooKeeper keeps its settings in static state. */
+    /**
+     * The settings of this JVM's server. There can be only one, because ZooKeeper keeps its settings in static state.
+     */
     private static final AtomicReference<EmbeddedSettings> IN_THIS_JVM = new AtomicReference<>();
 
     private final EmbeddedSettings settings;
@@ -161,15 +166,18 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
                 LOG.warn("{}. Restarting the server, which is safe because it has never acknowledged a write", problem);
             } else if (othersServe() || Files.exists(files.voteOverrideFile())) {
                 LOG.warn(
-                        "{}. The files were moved to the subdirectory {}, which you can delete once this server is in the quorum again."
+                        "{}. The files were moved to the subdirectory {},"
+                                + " which you can delete once this server is in the quorum again."
                                 + " Restarting the server without data",
                         problem,
                         files.setDataAside(settings.logDir()));
                 backoff = BACKOFF_MIN;
             } else {
                 LOG.warn(
-                        "{}, and the other servers have no majority without it. Start those that are down; this server then synchronizes from them. If they"
-                                + " cannot form a majority and you accept losing the writes that only this server has stored, run: touch {}",
+                        "{}, and the other servers have no majority without it."
+                                + " Start those that are down; this server then synchronizes from them. If they"
+                                + " cannot form a majority and you accept losing the"
+                                + " writes that only this server has stored, run: touch {}",
                         problem,
                         files.voteOverrideFile());
             }
@@ -245,7 +253,8 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
         if ((serving || now.isPresent()) && consumeVoteOverride()) {
             now.ifPresent(current -> {
                 LOG.warn(
-                        "Embedded ZooKeeper server {} now votes although it has no data, because an operator created {}",
+                        "Embedded ZooKeeper server {} now votes although"
+                                + " it has no data, because an operator created {}",
                         settings.id(),
                         files.voteOverrideFile());
                 peer.voteWithoutData();
@@ -263,14 +272,17 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
     private void logAbstention(DataAwarePeer.Abstention current) {
         if (current.withData().isEmpty()) {
             LOG.info(
-                    "Embedded ZooKeeper server {} has no data and is waiting for the other servers: start servers {}, or if they are running, check that all have the same secret and can reach each other's ports; only if they are permanently lost, run: touch {}",
+                    "Embedded ZooKeeper server {} has no data and is waiting for the other servers:"
+                            + " start servers {}, or if they are running, check that all have the same secret and"
+                            + " can reach each other's ports; only if they are permanently lost, run: touch {}",
                     settings.id(),
                     current.unreachable(),
                     files.voteOverrideFile());
             return;
         }
         LOG.warn(
-                "Embedded ZooKeeper server {} has no data and does not vote: servers {} have data, but are not a majority; {}, run: touch {}",
+                "Embedded ZooKeeper server {} has no data and does not vote:"
+                        + " servers {} have data, but are not a majority; {}, run: touch {}",
                 settings.id(),
                 current.withData(),
                 current.unreachable().isEmpty()
@@ -304,7 +316,8 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
         reconciledNanos = System.nanoTime();
         if (membershipState == QuorumMembership.State.REMOVED) {
             LOG.warn(
-                    "Embedded ZooKeeper server {} was removed from the quorum and is stopping; its data in {} is no longer needed",
+                    "Embedded ZooKeeper server {} was removed from the quorum and is stopping;"
+                            + " its data in {} is no longer needed",
                     settings.id(),
                     settings.dataDir());
             peer.close();
@@ -328,7 +341,8 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
         ServerStatus status = ServerStatus.of(settings.own().client(), tls, PROBE_TIMEOUT);
         if (status == ServerStatus.REFUSED && !handshakeFails) {
             LOG.warn(
-                    "The TLS handshake with embedded ZooKeeper server {} fails. Open connections keep working, but no new"
+                    "The TLS handshake with embedded ZooKeeper server {} fails."
+                            + " Open connections keep working, but no new"
                             + " one will: check zookeeper.embedded.cert and cacert, or run 'regent renew'",
                     settings.id());
         }
@@ -395,8 +409,9 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
     }
 
     /**
-     * Returns the client addresses of the voting servers, which may have changed since this agent read its configuration.
-     * The quorum does not store the client port if it uses TLS, so an added server is assumed to have the same as this one.
+     * Returns the client addresses of the voting servers, which may have changed since this agent read its
+     * configuration. The quorum does not store the client port if it uses TLS, so an added server is assumed to have
+     * the same as this one.
      */
     @Override
     public List<HostPort> votingServers() {

@@ -14,11 +14,11 @@ import org.apache.zookeeper.server.ZKDatabase;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 
 /**
- * Lets a lease run on through a short election. A new ZooKeeper leader restarts the timeout of every session, which delays
- * a failover by the election's duration if the lost machine was the leader.
+ * Lets a lease run on through a short election. A new ZooKeeper leader restarts the timeout of every session, which
+ * delays a failover by the election's duration if the lost machine was the leader.
  *
- * <p>An agent relies on its lease only from before it sent a transaction that was then committed. A new leader's log has all
- * committed transactions. So no lease was renewed after this server logged its last one. See ADR 3.
+ * <p>An agent relies on its lease only from before it sent a transaction that was then committed. A new leader's log
+ * has all committed transactions. So no lease was renewed after this server logged its last one. See ADR 3.
  */
 final class LeaseAwareDatabase extends ZKDatabase {
 
@@ -49,8 +49,8 @@ final class LeaseAwareDatabase extends ZKDatabase {
     }
 
     /**
-     * Returns the milliseconds that are left of each lease. After a longer outage a lease is omitted, so that its agent has
-     * the whole timeout to reconnect.
+     * Returns the milliseconds that are left of each lease. After a longer outage a lease is omitted, so that its agent
+     * has the whole timeout to reconnect.
      *
      * @param lastZxid the end of this server's log. If it came with a snapshot, its time is unknown
      */

@@ -59,7 +59,8 @@ final class QuorumFiles {
     }
 
     /**
-     * Removes the files of an interrupted first synchronization with the ZooKeeper leader, which could keep this server from ever joining. This is safe because the server has not acknowledged any of that data.
+     * Removes the files of an interrupted first synchronization with the ZooKeeper leader, which could keep this server
+     * from ever joining. This is safe because the server has not acknowledged any of that data.
      */
     void discardIncompleteSync() throws IOException {
         Path versions = data.resolve("version-2");
@@ -73,7 +74,8 @@ final class QuorumFiles {
                 Path aside = configDir.resolve("unused-" + copy.getFileName());
                 Files.move(copy, aside, StandardCopyOption.REPLACE_EXISTING);
                 LOG.warn(
-                        "ZooKeeper data file {} does not match the server's epoch files and was moved to {}. To restore a server, copy its whole data_dir",
+                        "ZooKeeper data file {} does not match the server's epoch files"
+                                + " and was moved to {}. To restore a server, copy its whole data_dir",
                         copy,
                         aside);
             }

@@ -100,14 +100,15 @@ public final class QuorumMembership {
             return StartDecision.with(stored.get());
         }
         if (stored.isPresent()) {
-            return StartDecision.refused(
-                    "this server was removed from the quorum, and no other server is available to check whether it was added again");
+            return StartDecision.refused("this server was removed from the quorum,"
+                    + " and no other server is available to check whether it was added again");
         }
         if (settings.serversVersion() > 1 && !files.hasData() && !Files.exists(files.voteOverrideFile())) {
             return StartDecision.refused(
                     "this server has no data, and no other server is serving requests; servers_version is "
                             + settings.serversVersion()
-                            + ", so it waits for the existing quorum (to bootstrap a new quorum, set servers_version to 1; if too many servers are"
+                            + ", so it waits for the existing quorum (to bootstrap a new quorum,"
+                            + " set servers_version to 1; if too many servers are"
                             + " permanently lost, run: touch " + files.voteOverrideFile() + ")");
         }
         return new StartDecision(Optional.of(QuorumView.configured(settings)), true, "");
@@ -129,7 +130,8 @@ public final class QuorumMembership {
                         + wanted.map(WantedServers::toString)
                                 .orElse(running.voters().toString())
                         + ", but the local configuration has " + configured
-                        + ": to add this server, first add it (and no other) to servers and increment servers_version on a node that"
+                        + ": to add this server, first add it (and no other) to"
+                        + " servers and increment servers_version on a node that"
                         + " is in the quorum, restart the agent there, and then use the same settings here");
             }
             LOG.info("Embedded ZooKeeper server {} is joining the quorum {}", settings.id(), running.voters());
@@ -146,7 +148,9 @@ public final class QuorumMembership {
     }
 
     /**
-     * Returns whether this server may join the running ensemble: an existing server must already have published the same server list in ZooKeeper. Without this rule, the first server's configuration could still list only itself. After losing its disk, that server would bootstrap a second ensemble, which would allow two primaries.
+     * Returns whether this server may join the running ensemble: an existing server must already have published the
+     * same server list in ZooKeeper. Without this rule, the first server's configuration could still list only itself.
+     * After losing its disk, that server would bootstrap a second ensemble, which would allow two primaries.
      */
     private boolean mayJoin(WantedServers wanted) {
         return configured.ids().contains(settings.id()) && configured.isSameAs(wanted);
@@ -247,17 +251,21 @@ public final class QuorumMembership {
         WantedServers wanted = known.orElse(initialServers(running));
         if (configured.version() < wanted.version()) {
             LOG.warn(
-                    "The configured ZooKeeper server list, {}, is older than the quorum's, {}: update this node's configuration, or the node may bootstrap a separate quorum after losing its disk",
+                    "The configured ZooKeeper server list, {}, is older than the quorum's, {}:"
+                            + " update this node's configuration,"
+                            + " or the node may bootstrap a separate quorum after losing its disk",
                     configured,
                     wanted);
         } else if (configured.version() == wanted.version() && !configured.isSameAs(wanted)) {
             LOG.error(
-                    "Ignoring the configured ZooKeeper server list {}, which differs from the quorum's list {} but has the same version: raise servers_version with each change",
+                    "Ignoring the configured ZooKeeper server list {}, which differs from the quorum's"
+                            + " list {} but has the same version: raise servers_version with each change",
                     configured,
                     wanted);
         } else if (configured.version() > wanted.version() && configured.differenceTo(wanted) > 1) {
             LOG.error(
-                    "Ignoring the configured ZooKeeper server list {}, which differs from the quorum's list {} by more than one server: change one at a time",
+                    "Ignoring the configured ZooKeeper server list {}, which differs from"
+                            + " the quorum's list {} by more than one server: change one at a time",
                     configured,
                     wanted);
         } else if (configured.version() > wanted.version() || known.isEmpty()) {

@@ -62,7 +62,9 @@ final class ZooKeeperInternals {
         return (ServerBootstrap) BOOTSTRAP.get((NettyServerCnxnFactory) factory);
     }
 
-    /** Returns the TCP socket below an accepted one that has not been read yet. Unlike a TLS socket, it closes at once. */
+    /**
+     * Returns the TCP socket below an accepted one that has not been read yet. Unlike a TLS socket, it closes at once.
+     */
     static Socket transport(Socket accepted) {
         return accepted instanceof UnifiedSocket tls ? (PrependableSocket) TRANSPORT.get(tls) : accepted;
     }

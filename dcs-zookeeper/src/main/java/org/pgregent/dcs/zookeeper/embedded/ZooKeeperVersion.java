@@ -3,8 +3,8 @@ package org.pgregent.dcs.zookeeper.embedded;
 import org.pgregent.dcs.spi.DcsRefusedException;
 
 /**
- * The versions of ZooKeeper that may run embedded. The server overrides internal methods to authenticate its peers and to
- * withhold its vote. With another version, those checks could be skipped without any error.
+ * The versions of ZooKeeper that may run embedded. The server overrides internal methods to authenticate its peers and
+ * to withhold its vote. With another version, those checks could be skipped without any error.
  */
 final class ZooKeeperVersion {
     private static final String TESTED = "3.9.7";

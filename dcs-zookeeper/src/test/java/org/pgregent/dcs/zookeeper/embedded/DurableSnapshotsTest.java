@@ -32,7 +32,9 @@ class DurableSnapshotsTest {
                 .contains(directory + "/version-2/snapshot.0", directory + "/version-2");
     }
 
-    /** A full disk puts a server into that state even after a shutdown, and its supervisor then repeats the shutdown. */
+    /**
+     * A full disk puts a server into that state even after a shutdown, and its supervisor then repeats the shutdown.
+     */
     @Test
     void aFailedServerShutsDownAlthoughItsLogIsClosed(@TempDir File directory) throws Exception {
         class FailedServer extends ZooKeeperServer {

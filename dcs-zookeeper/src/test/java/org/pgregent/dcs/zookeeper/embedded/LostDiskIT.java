@@ -165,7 +165,8 @@ class LostDiskIT {
             awaitLog(
                     ensemble,
                     2,
-                    "has no data and is waiting for the other servers: start servers [1], or if they are running, check that all have the same secret",
+                    "has no data and is waiting for the other servers:"
+                            + " start servers [1], or if they are running, check that all have the same secret",
                     1);
             assertNotServing(ensemble);
             ensemble.start(1);

@@ -142,7 +142,10 @@ class QuorumAttacksIT {
         }
     }
 
-    /** With an unsigned password, an agent would be told at its next reconnection that its lease has expired. This is a race. */
+    /**
+     * With an unsigned password, an agent would be told at its next reconnection that its lease has expired. This is a
+     * race.
+     */
     @Test
     void thePasswordIsSignedEvenIfTheAuthenticationIsAnsweredFirst() throws Exception {
         byte[] early = RawClient.authentication(Ensemble.SECRET);

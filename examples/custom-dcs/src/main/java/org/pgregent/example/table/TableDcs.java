@@ -27,8 +27,8 @@ final class TableDcs implements Dcs {
     private static final String READ_PREFIX =
             "SELECT path, value, version, lease FROM entry WHERE starts_with(path, ?)";
     private static final String WRITE = "SELECT * FROM write(?, ?, ?, ?::bigint, ?, ?)";
-    private static final String GRANT =
-            "INSERT INTO entry (path, until) VALUES ('lease:' || gen_random_uuid(), tick() + ?::interval) RETURNING path";
+    private static final String GRANT = "INSERT INTO entry (path, until) VALUES ('lease:' || gen_random_uuid(),"
+            + " tick() + ?::interval) RETURNING path";
     private static final String RENEW = "SELECT renew(?, ?::interval)";
 
     private final StatementRunner calls;
@@ -98,7 +98,8 @@ final class TableDcs implements Dcs {
     }
 
     /**
-     * Grants a lease that may expire early by up to 1 s plus 10 % of the ttl (its slack). The 1 s covers a jump of the server's clock, which store.sql counts as at most 1 s. The 10 % covers gradual clock correction.
+     * Grants a lease that may expire early by up to 1 s plus 10 % of the ttl (its slack). The 1 s covers a jump of the
+     * server's clock, which store.sql counts as at most 1 s. The 10 % covers gradual clock correction.
      */
     @Override
     public Lease grant(Duration ttl, Duration timeout) throws DcsException {

@@ -32,7 +32,8 @@ class PostgresTableContractIT extends DcsContract {
     private record TableFixture(TableServer server, TcpProxy network, Path stateDirectory) implements DcsFixture {
 
         /**
-         * Returns the contract test features that this DCS supports. Quorum loss is omitted because there is only one server. Lease resumption is omitted because a restarted agent gets a new lease.
+         * Returns the contract test features that this DCS supports. Quorum loss is omitted because there is only one
+         * server. Lease resumption is omitted because a restarted agent gets a new lease.
          */
         @Override
         public Set<Ability> abilities() {

@@ -7,7 +7,10 @@ import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs HA cycles until the agent terminates. Between cycles it sleeps for the time that the last cycle returned, or until woken. */
+/**
+ * Runs HA cycles until the agent terminates. Between cycles it sleeps for the time that the last cycle returned, or
+ * until woken.
+ */
 final class AgentThread {
 
     private static final Logger LOG = LoggerFactory.getLogger(AgentThread.class);

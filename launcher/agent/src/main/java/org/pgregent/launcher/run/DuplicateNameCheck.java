@@ -60,7 +60,9 @@ final class DuplicateNameCheck {
 
         default void afterFailure() throws ConfigException, InterruptedException {}
 
-        /** Called after the DCS was read. Must close the REST port, or this agent would detect itself as a duplicate. */
+        /**
+         * Called after the DCS was read. Must close the REST port, or this agent would detect itself as a duplicate.
+         */
         default void afterSuccess() {}
     }
 

@@ -14,7 +14,9 @@ import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The copy of the dynamic configuration in the data directory, used at startup if the DCS has none. Not thread-safe. */
+/**
+ * The copy of the dynamic configuration in the data directory, used at startup if the DCS has none. Not thread-safe.
+ */
 public final class DynamicConfigFile {
 
     private static final Logger LOG = LoggerFactory.getLogger(DynamicConfigFile.class);
@@ -42,8 +44,8 @@ public final class DynamicConfigFile {
     }
 
     /**
-     * Saves the configuration in effect if it changed and the data directory is valid. A failure is only logged, because
-     * the running agent does not need the file.
+     * Saves the configuration in effect if it changed and the data directory is valid. A failure is only logged,
+     * because the running agent does not need the file.
      */
     void save(StatusBoard.Cycle cycle, DynamicConfig inEffect) {
         if (cycle.node()

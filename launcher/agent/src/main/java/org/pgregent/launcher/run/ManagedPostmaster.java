@@ -43,7 +43,8 @@ final class ManagedPostmaster {
                     && Files.readString(file).equals(postmasterId.get());
         } catch (IOException e) {
             LOG.warn(
-                    "Cannot read the saved postmaster ID in {}. The running PostgreSQL may not be this agent's, so it is not stopped: {}",
+                    "Cannot read the saved postmaster ID in {}."
+                            + " The running PostgreSQL may not be this agent's, so it is not stopped: {}",
                     file,
                     e.toString());
             return false;

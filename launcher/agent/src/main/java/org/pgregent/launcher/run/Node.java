@@ -397,7 +397,10 @@ public final class Node implements NodeLifecycle {
         Optional.ofNullable(rest.getAndSet(null)).ifPresent(RestServer::close);
     }
 
-    /** Converts an expected failure to construct a component into a ConfigException. Any other cause is a bug and is rethrown. */
+    /**
+     * Converts an expected failure to construct a component into a ConfigException. Any other cause is a bug and is
+     * rethrown.
+     */
     private static ConfigException toConfigException(ProvisionException e) {
         Throwable cause = e.getCause();
         if (cause instanceof DcsException || cause instanceof PostgresException || cause instanceof IOException) {

@@ -17,7 +17,9 @@ import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** A local copy of the {@code /failsafe} key. An agent that starts during a DCS outage uses it to recognize the primary. */
+/**
+ * A local copy of the {@code /failsafe} key. An agent that starts during a DCS outage uses it to recognize the primary.
+ */
 final class SavedFailsafeKey {
 
     private static final Logger LOG = LoggerFactory.getLogger(SavedFailsafeKey.class);

@@ -105,7 +105,10 @@ final class ServiceRegistration implements AutoCloseable {
         }
     }
 
-    /** Schedules an update of the registration. {@code state} and {@code role} are Patroni's strings, such as "running" and "primary". */
+    /**
+     * Schedules an update of the registration. {@code state} and {@code role} are Patroni's strings, such as "running"
+     * and "primary".
+     */
     void update(String state, String role, Duration ttl) {
         desiredState(state, role, ttl).ifPresent(this::schedule);
     }

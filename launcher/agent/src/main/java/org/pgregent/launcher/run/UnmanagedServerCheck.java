@@ -11,7 +11,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Supervises a primary that the previous agent left running, until the HA loop starts. Nothing renews its lease, so the primary is stopped, unless the guard (a separate fencing process) will kill it when the lease expires.
+ * Supervises a primary that the previous agent left running, until the HA loop starts. Nothing renews its lease, so the
+ * primary is stopped, unless the guard (a separate fencing process) will kill it when the lease expires.
  */
 final class UnmanagedServerCheck {
 
@@ -59,8 +60,8 @@ final class UnmanagedServerCheck {
             return;
         }
         try {
-            LOG.warn(
-                    "Stopping PostgreSQL, because it may accept writes while neither an agent nor an armed guard supervises it");
+            LOG.warn("Stopping PostgreSQL, because it may accept writes while"
+                    + " neither an agent nor an armed guard supervises it");
             postgres.stop(StopMode.IMMEDIATE, STOP_TIMEOUT);
         } catch (PostgresException e) {
             LOG.error("PostgreSQL could not be stopped; will retry: {}", e.getMessage());

@@ -17,7 +17,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Prevents two pods from using one data directory. A force-deleted pod may still run when its replacement starts, and postmaster.pid does not work across containers.
+ * Prevents two pods from using one data directory. A force-deleted pod may still run when its replacement starts, and
+ * postmaster.pid does not work across containers.
  *
  * <p>{@link NodeLock} is released when the agent exits, and its file may be outside the shared volume. A lock file in
  * the data directory would break initdb. This class therefore locks a directory. Java cannot do that, so a shell
@@ -86,7 +87,10 @@ final class VolumeLock implements AutoCloseable {
         return acquire(DiskSpace.isMountPoint(dataDir) ? dataDir : stateDir, dataDir, tryAgain);
     }
 
-    /** Locks the directory. While another process holds the lock, {@code tryAgain} decides once per second whether to retry. */
+    /**
+     * Locks the directory. While another process holds the lock, {@code tryAgain} decides once per second whether to
+     * retry.
+     */
     static VolumeLock acquire(Path directory, Path dataDir, BooleanSupplier tryAgain) throws ConfigException {
         do {
             Optional<Process> shell = lockingShell(directory, dataDir);

@@ -70,7 +70,7 @@ public final class Witness implements NodeLifecycle {
 
     @Override
     public void reload() {
-        LOG.warn(
-                "A witness cannot reload its configuration; restart it instead, which is safe while the other DCS servers are running");
+        LOG.warn("A witness cannot reload its configuration;"
+                + " restart it instead, which is safe while the other DCS servers are running");
     }
 }

@@ -96,8 +96,8 @@ final class Demo {
         out.println("  Status page:       " + node.url("/regent/"));
         out.println("  Query an agent:    curl -s " + node.url("/cluster") + "  or  " + node.url("/regent/explain"));
         out.println("  Logs:              " + cluster.directory() + "/n*/agent.log");
-        out.println(
-                "  Break something:   kill -9 the agent or PostgreSQL of a node and watch. Ctrl-C stops and removes the cluster.");
+        out.println("  Break something:   kill -9 the agent or PostgreSQL of a node and watch."
+                + " Ctrl-C stops and removes the cluster.");
     }
 
     private List<DemoTable.Row> rows() throws InterruptedException {

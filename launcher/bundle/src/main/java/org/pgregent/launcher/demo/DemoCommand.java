@@ -22,8 +22,10 @@ import picocli.CommandLine.Option;
         mixinStandardHelpOptions = true,
         usageHelpWidth = 120,
         description = {
-            "Runs a three-node cluster on this machine: three agents, each with PostgreSQL and an embedded ZooKeeper server, in a"
-                    + " temporary directory and on free ports. Shows each node's role and last decision until Ctrl-C removes the cluster."
+            "Runs a three-node cluster on this machine: three agents,"
+                    + " each with PostgreSQL and an embedded ZooKeeper server, in a"
+                    + " temporary directory and on free ports."
+                    + " Shows each node's role and last decision until Ctrl-C removes the cluster."
         })
 public final class DemoCommand implements Callable<Integer> {
 

@@ -25,7 +25,8 @@ import org.pgregent.host.Scratch;
 
 /**
  * A cluster on this machine, in a temporary directory, with one agent process and one PostgreSQL per node. If a test
- * runs as root, the agents run as {@code postgres}; the demo has given up root before. Only {@link #close} is thread-safe.
+ * runs as root, the agents run as {@code postgres}; the demo has given up root before. Only {@link #close} is
+ * thread-safe.
  */
 public final class LocalCluster implements AutoCloseable {
 
@@ -52,8 +53,8 @@ public final class LocalCluster implements AutoCloseable {
             throws IOException, InterruptedException {
         Optional<AsUser> user = AsUser.isRunningAsRoot() ? AsUser.named("postgres") : Optional.empty();
         if (AsUser.isRunningAsRoot() && user.isEmpty()) {
-            throw new IOException(
-                    "the user postgres does not exist: install PostgreSQL, or run this command as a user other than root");
+            throw new IOException("the user postgres does not exist: install PostgreSQL,"
+                    + " or run this command as a user other than root");
         }
         Path directory = Files.createTempDirectory("pgregent-" + purpose + "-").toRealPath();
         LocalCluster cluster = new LocalCluster(directory, user, ports, hosts, timers, classPath);

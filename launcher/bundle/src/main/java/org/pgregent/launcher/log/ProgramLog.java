@@ -142,7 +142,8 @@ public final class ProgramLog {
         });
         if (!refused.isEmpty()) {
             LOG.warn(
-                    "Ignoring {} in log.loggers because these libraries may log credentials; set a level for org.pgregent.dcs instead",
+                    "Ignoring {} in log.loggers because these libraries may log credentials;"
+                            + " set a level for org.pgregent.dcs instead",
                     String.join(", ", refused));
         }
     }

@@ -87,7 +87,8 @@ public final class ServiceManager implements AutoCloseable {
         } catch (LinkageError e) {
             if (!fallbackLogged) {
                 LOG.warn(
-                        "Could not load JNA's native library; using systemd-notify, which needs NotifyAccess=all in the unit."
+                        "Could not load JNA's native library;"
+                                + " using systemd-notify, which needs NotifyAccess=all in the unit."
                                 + " To avoid this, set -Djna.tmpdir to a writable directory without noexec: {}",
                         e.toString());
                 fallbackLogged = true;

@@ -39,7 +39,9 @@ import org.bouncycastle.util.IPAddress;
 import org.pgregent.config.Renewal;
 import org.pgregent.host.tls.PemFile;
 
-/** The cluster's CA. Every database node has its key, so that any of them can renew its certificate or invite another. */
+/**
+ * The cluster's CA. Every database node has its key, so that any of them can renew its certificate or invite another.
+ */
 public record Authority(X509Certificate certificate, PrivateKey key) {
 
     private static final int CA_YEARS = 30;

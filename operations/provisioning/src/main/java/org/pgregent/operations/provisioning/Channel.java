@@ -48,7 +48,10 @@ public final class Channel implements AutoCloseable {
      */
     public record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler, String recoveries) {}
 
-    /** Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For a witness, {@code caKey} is empty. */
+    /**
+     * Everything that a node needs for its files, except its private key. Certificates and keys are in PEM format. For
+     * a witness, {@code caKey} is empty.
+     */
     public record Install(
             ClusterSettings settings, String servers, String caCertificate, String caKey, String certificate) {
         /** Omits the secrets. */
@@ -135,13 +138,15 @@ public final class Channel implements AutoCloseable {
             if (e.getCause() instanceof CertificateException) {
                 throw new SetupException(
                         token.inviter() + " does not have the key that the token names, so no secret was"
-                                + " sent: use the newest token. If this is the newest, another machine intercepts the connection");
+                                + " sent: use the newest token. If this is the newest,"
+                                + " another machine intercepts the connection");
             }
             throw new SetupException(
                     token.isExpired()
                             ? "the token expired at " + token.expiry() + ": repeat the command that printed it"
                             : "cannot connect to " + token.inviter() + " (" + e.getMessage()
-                                    + "): open that port in the firewall, and check that the command that printed the token is"
+                                    + "): open that port in the firewall,"
+                                    + " and check that the command that printed the token is"
                                     + " still waiting there. It exits when all invited machines have joined");
         }
     }

@@ -12,8 +12,8 @@ import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PoolerSettings;
 
 /**
- * Divides a lost cluster's dynamic configuration into what a rebuilt cluster keeps and what it does not. It keeps nothing
- * that runs a program or contacts another machine, because it may be a copy beside its original.
+ * Divides a lost cluster's dynamic configuration into what a rebuilt cluster keeps and what it does not. It keeps
+ * nothing that runs a program or contacts another machine, because it may be a copy beside its original.
  *
  * @param kept without PostgreSQL's parameters and rules
  * @param dropped the full names of the other keys
@@ -23,7 +23,8 @@ public record InheritedSettings(Map<String, Object> kept, List<String> dropped) 
     private static final String STRICT = "synchronous_mode_strict";
 
     private static final Pattern KEPT = Pattern.compile("ttl|loop_wait|retry_timeout|failsafe_mode|check_timeline"
-            + "|synchronous_(mode|mode_strict|node_count)|maximum_lag_on_\\w+|max_timelines_history|primary_race_backoff"
+            + "|synchronous_(mode|mode_strict|node_count)"
+            + "|maximum_lag_on_\\w+|max_timelines_history|primary_race_backoff"
             + "|(primary|master)_(start|stop)_timeout|manage_synchronized_standby_slots"
             + "|member_slots_ttl|(ignore_|permanent_|permanent_replication_)?slots");
 

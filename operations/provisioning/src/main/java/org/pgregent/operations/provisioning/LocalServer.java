@@ -30,8 +30,8 @@ public final class LocalServer {
             """;
 
     /**
-     * After a power failure, postmaster.pid may name another process of the same user, which pg_ctl takes for the server. A
-     * process whose directory is hidden still counts.
+     * After a power failure, postmaster.pid may name another process of the same user, which pg_ctl takes for the
+     * server. A process whose directory is hidden still counts.
      */
     private static final String STATUS = """
             "$1" status -D "$2" || exit

@@ -17,9 +17,9 @@ public record Node(String name, String address, int port, boolean witness) {
         if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}")
                 || new HostPort(address, port).isWildcard()
                 || address.contains(":") && !IPAddress.isValidIPv6(address)) {
-            throw new IllegalArgumentException(
-                    "the address '" + address
-                            + "' is invalid: specify the IP address or host name at which the other nodes reach this one, without a port");
+            throw new IllegalArgumentException("the address '" + address
+                    + "' is invalid: specify the IP address or host name at"
+                    + " which the other nodes reach this one, without a port");
         }
         if (port < 1024 || port > 65535) {
             throw new IllegalArgumentException("the port " + port + " is invalid: use one from 1024 to 65535");

@@ -163,8 +163,8 @@ public final class NodeFiles {
     }
 
     /**
-     * Returns the first node's bootstrap section. The other nodes have none, so they can never create a cluster in place
-     * of an adopted database.
+     * Returns the first node's bootstrap section. The other nodes have none, so they can never create a cluster in
+     * place of an adopted database.
      *
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
      * @param parameters those of a new cluster

@@ -33,8 +33,8 @@ import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.ServerState.Kind;
 
 /**
- * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation completes
- * whatever an interrupted one has left.
+ * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation
+ * completes whatever an interrupted one has left.
  */
 public final class NodeRotation {
 
@@ -321,7 +321,10 @@ public final class NodeRotation {
         }
     }
 
-    /** The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory, they also forget the members and floors, which an intruder may have planted. */
+    /**
+     * The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory,
+     * they also forget the members and floors, which an intruder may have planted.
+     */
     public static void eraseQuorum(ClientConfig config, Optional<Path> stateDir)
             throws IOException, InterruptedException {
         String dataDir = LocalMachine.text(config, "zookeeper.embedded.data_dir");
@@ -359,7 +362,8 @@ public final class NodeRotation {
         while (server.isPresent() && !server.get().sql(replayed).equals("t")) {
             if (!deadline.awaitNextAttempt(POLL)) {
                 throw new SetupException(node.name() + " has not replayed the WAL up to " + position
-                        + ", so it would keep the former passwords: start its agent and let it catch up, or use --without "
+                        + ", so it would keep the former passwords:"
+                        + " start its agent and let it catch up, or use --without "
                         + node.name());
             }
         }

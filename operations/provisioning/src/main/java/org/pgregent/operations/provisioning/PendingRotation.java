@@ -34,7 +34,10 @@ public final class PendingRotation {
         return configDir.resolve("ca-bundle.crt");
     }
 
-    /** Returns the new CA, and writes the bundle. An earlier one is used again unless a machine that has its key is gone. */
+    /**
+     * Returns the new CA, and writes the bundle. An earlier one is used again unless a machine that has its key is
+     * gone.
+     */
     public Authority authority(String scope, List<String> machines) throws IOException, GeneralSecurityException {
         Set<X509Certificate> bundle = new LinkedHashSet<>(
                 PemFile.read(configDir.resolve(NodeFiles.CA_CERTIFICATE)).certificates());

@@ -63,9 +63,9 @@ public record ServerState(Kind kind, String detail) {
             }
         }
         if (named(states, Kind.STOPPED_PRIMARY).size() > 1) {
-            throw new SetupException(
-                    String.join(" and ", named(states, Kind.STOPPED_PRIMARY))
-                            + " have each stopped as a primary, so start no PostgreSQL manually: start the agents, and see 'regentctl health'");
+            throw new SetupException(String.join(" and ", named(states, Kind.STOPPED_PRIMARY))
+                    + " have each stopped as a primary, so start no PostgreSQL manually:"
+                    + " start the agents, and see 'regentctl health'");
         }
         if (!toStart.isEmpty()) {
             throw new SetupException(String.join(".\n", toStart));

@@ -18,7 +18,8 @@ import java.util.Base64;
 import org.pgregent.dcs.spi.HostPort;
 
 /**
- * The credential that lets a machine join, or take part in a rotation. It contains no password and is useless once the invitation has closed.
+ * The credential that lets a machine join, or take part in a rotation. It contains no password and is useless once the
+ * invitation has closed.
  *
  * @param pin the SHA-256 hash of the invitation's public key, with which the joining machine authenticates the inviter
  * @param secret random bytes with which the inviter authenticates the joining machine

@@ -36,8 +36,9 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
      * @param end the end of the last segment
      * @param until no commit before that end is later
      * @param missing the next segment, if the history goes on after it
-     * @param fork where the history leaves an ancestor in the missing segment, if the ancestor's version of that segment
-     *     is archived. PostgreSQL would replay that version instead, with commits that the history does not have
+     * @param fork where the history leaves an ancestor in the missing segment, if the ancestor's version of that
+     *     segment is archived. PostgreSQL would replay that version instead, with commits that the history does not
+     *     have
      */
     record Reach(Lsn end, Instant until, Optional<String> missing, Optional<Lsn> fork) {}
 
@@ -73,7 +74,8 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
 
     /**
      * Returns the ancestors through which a recovery can get to the timeline, oldest first. A restored copy archives
-     * nothing, so the cluster may have used the number of the copy's timeline for other WAL. The list begins after that.
+     * nothing, so the cluster may have used the number of the copy's timeline for other WAL. The list begins after
+     * that.
      */
     List<HistoryLine> ancestors(Timeline timeline) {
         HistoryFile file = historyFiles.get(timeline);

@@ -29,10 +29,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Keeps a failover from leaving a gap in the WAL archive. PostgreSQL never archives what it has received as a standby, so a
- * standby retains the WAL that the leader has not archived yet, and runs archive_command for it after a promotion.
+ * Keeps a failover from leaving a gap in the WAL archive. PostgreSQL never archives what it has received as a standby,
+ * so a standby retains the WAL that the leader has not archived yet, and runs archive_command for it after a promotion.
  *
- * <p>A temporary slot retains that WAL. It ends with this agent's session, so it cannot grow while nobody limits it. Not thread-safe.
+ * <p>A temporary slot retains that WAL. It ends with this agent's session, so it cannot grow while nobody limits it.
+ * Not thread-safe.
  */
 final class ArchiveKeeper implements AutoCloseable {
 
@@ -179,7 +180,10 @@ final class ArchiveKeeper implements AutoCloseable {
         execute(RETAIN.formatted(new Lsn(Math.min(oldest, server.end()))));
     }
 
-    /** Every tool leaves a backup history file. One with pg_basebackup's default label is taken for the clone of a standby. */
+    /**
+     * Every tool leaves a backup history file. One with pg_basebackup's default label is taken for the clone of a
+     * standby.
+     */
     private void noteBackups() throws IOException {
         if (records.hasGap()) {
             try (DirectoryStream<Path> files = Files.newDirectoryStream(wal(), "*.backup")) {

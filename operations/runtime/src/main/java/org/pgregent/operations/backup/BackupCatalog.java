@@ -84,7 +84,8 @@ public record BackupCatalog(
             return all;
         } catch (IOException e) {
             throw new PostgresException(
-                    "the repository cannot be read: 'pgbackrest info' did not print JSON, as happens with a wrong passphrase",
+                    "the repository cannot be read:"
+                            + " 'pgbackrest info' did not print JSON, as happens with a wrong passphrase",
                     e);
         }
     }
@@ -189,7 +190,10 @@ public record BackupCatalog(
                 former);
     }
 
-    /** Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the latest. */
+    /**
+     * Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the
+     * latest.
+     */
     BackupCatalog databaseFor(RestoreTarget request) throws PostgresException {
         boolean namesBackup = request.time().isPresent() || request.backup().isPresent();
         BackupCatalog found = namesBackup

@@ -22,7 +22,10 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.sql.Connections;
 
-/** Fills a new standby's data directory from the latest backup, and replays the archive until the standby can stream the rest. */
+/**
+ * Fills a new standby's data directory from the latest backup, and replays the archive until the standby can stream the
+ * rest.
+ */
 public record BackupClone(
         PgConfigFiles files,
         Programs programs,

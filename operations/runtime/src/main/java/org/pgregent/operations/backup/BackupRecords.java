@@ -19,8 +19,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The few numbers about the archive that must outlast a failover and a restart. Each node saves them, publishes them in its member
- * key, and takes over later ones from the others. Times are in seconds since 1970. Thread-safe.
+ * The few numbers about the archive that must outlast a failover and a restart. Each node saves them, publishes them in
+ * its member key, and takes over later ones from the others. Times are in seconds since 1970. Thread-safe.
  */
 public final class BackupRecords {
 

@@ -21,7 +21,10 @@ record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now)
         return needsNewChain() || isOlder(lastFull(), 7);
     }
 
-    /** A differential backup would inherit the damage. One full backup is enough: if drills still fail, it was not the cause. */
+    /**
+     * A differential backup would inherit the damage. One full backup is enough: if drills still fail, it was not the
+     * cause.
+     */
     private boolean needsNewChain() {
         return records.hasGap()
                 || records.suspectedSince().filter(time -> !hasFullAfter(time)).isPresent();

@@ -13,7 +13,9 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 
-/** Adds backups to a repository, and keeps the dynamic configuration with the latest. Its methods block. Thread-safe. */
+/**
+ * Adds backups to a repository, and keeps the dynamic configuration with the latest. Its methods block. Thread-safe.
+ */
 final class BackupWriter {
 
     /** pgBackRest has one lock for both, and fails if it is taken. */

@@ -48,8 +48,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Schedules backups and drills, and carries out the requests of {@code regentctl backup} and {@code restore}. The schedule
- * follows from the repository's content, so it needs no state and moves with the leader. Thread-safe.
+ * Schedules backups and drills, and carries out the requests of {@code regentctl backup} and {@code restore}. The
+ * schedule follows from the repository's content, so it needs no state and moves with the leader. Thread-safe.
  */
 public final class Backups implements AutoCloseable {
 

@@ -11,7 +11,9 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.sql.Connections;
 
-/** Looks for damage in the copy of a drill. It changes the copy, which must be discarded afterwards. Its methods block. */
+/**
+ * Looks for damage in the copy of a drill. It changes the copy, which must be discarded afterwards. Its methods block.
+ */
 record DrillCheck(RestoredCopy copy) {
 
     /** A name can contain any byte, and could pass for a connection string, so each becomes a percent-encoded URI. */
@@ -21,7 +23,8 @@ record DrillCheck(RestoredCopy copy) {
 
     /** session_replication_role=replica disables ordinary event triggers. */
     private static final String OPTIONS = Connections.SESSION_OPTIONS
-            + "0 -c default_transaction_read_only=off -c standard_conforming_strings=on -c session_replication_role=replica"
+            + "0 -c default_transaction_read_only=off -c"
+            + " standard_conforming_strings=on -c session_replication_role=replica"
             + " -c client_min_messages=error";
 
     /** Checks all tables and B-tree indexes. PostgreSQL 13 lacks pg_amcheck, so there all rows are read instead. */

@@ -26,8 +26,8 @@ import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
 
 /**
- * Restores the database of a lost cluster on a machine without an agent. It only reads the repository, and nothing that it
- * leaves has the keys. Its methods block.
+ * Restores the database of a lost cluster on a machine without an agent. It only reads the repository, and nothing that
+ * it leaves has the keys. Its methods block.
  *
  * @param asOwner the words that make a program run as the user postgres
  * @param work a private directory, which {@link #remove} deletes
@@ -211,7 +211,9 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
         return work.resolve("recovered").toFile().length() > 0 && Files.exists(work.resolve("data"));
     }
 
-    /** Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists. */
+    /**
+     * Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists.
+     */
     static boolean hasLivingOriginal(Path dataDir, BackupCatalog catalog) throws IOException {
         return Files.exists(dataDir.resolve(ORIGIN))
                 && Files.readString(dataDir.resolve(ORIGIN)).compareTo(catalog.lastSegment()) < 0
@@ -239,7 +241,10 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 """, work, dataDir).orThrow();
     }
 
-    /** Deletes the keys, and everything else unless it is a complete restore, which may have taken hours. Returns whether that stays. */
+    /**
+     * Deletes the keys, and everything else unless it is a complete restore, which may have taken hours. Returns
+     * whether that stays.
+     */
     public boolean remove() throws PostgresException, InterruptedException {
         owner().stop("immediate");
         delete(isRecovered() ? work.resolve("repository.conf") : work);

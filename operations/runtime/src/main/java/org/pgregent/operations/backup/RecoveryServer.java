@@ -30,7 +30,8 @@ import org.pgregent.pg.replication.SkippedTimelines;
 /**
  * A PostgreSQL server that recovers a backup and must affect nothing else. Its methods block.
  *
- * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because root must not follow a backup's links
+ * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because
+ *     root must not follow a backup's links
  * @param sockets a private directory, so that a login needs no password, which would be that of the restored time
  */
 public record RecoveryServer(
@@ -40,7 +41,10 @@ public record RecoveryServer(
     /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
     public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
 
-    /** Without workers, no subscription and no job scheduler runs. Only without hot_standby may that limit be below the primary's. */
+    /**
+     * Without workers, no subscription and no job scheduler runs. Only without hot_standby may that limit be below the
+     * primary's.
+     */
     private static final List<String> ISOLATED = List.of(
             "--listen_addresses=",
             "--archive_mode=off",
@@ -171,8 +175,9 @@ public record RecoveryServer(
     }
 
     /**
-     * Moves the recovered server to a timeline that nobody else uses, runs the statements, and leaves it shut down. Only that
-     * timeline's files remain in pg_wal, so the others never reach an archive. Returns the statements' output.
+     * Moves the recovered server to a timeline that nobody else uses, runs the statements, and leaves it shut down.
+     * Only that timeline's files remain in pg_wal, so the others never reach an archive. Returns the statements'
+     * output.
      */
     List<String> beginGeneration(long timeline, List<String> statements)
             throws PostgresException, IOException, InterruptedException {

@@ -114,7 +114,10 @@ public final class RestoreJobs {
         });
     }
 
-    /** A recovery to the end of the archive would pass despite a gap, so the drill must reach a restore point that is new. */
+    /**
+     * A recovery to the end of the archive would pass despite a gap, so the drill must reach a restore point that is
+     * new.
+     */
     private String drill(Repository repository, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         Instant began = Instant.now();
@@ -135,7 +138,8 @@ public final class RestoreJobs {
             new DrillCheck(drillCopy).run();
             records.raise(BackupRecords.DRILL_BEGAN, began);
             records.raise(BackupRecords.DRILL_PASSED, Instant.now());
-            return "The drill has passed: the backup %s was recovered up to the present in %s s, and its check found no damage."
+            return ("The drill has passed: the backup %s was recovered up"
+                            + " to the present in %s s, and its check found no damage.")
                     .formatted(plan.base().label(), seconds);
         } catch (PostgresException | IOException e) {
             records.raise(BackupRecords.DRILL_FAILED, Instant.now());
@@ -168,7 +172,8 @@ public final class RestoreJobs {
             // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
             throw new RefusedException(
                     "this node has a copy as of " + copy.content().asOf()
-                            + ": remove it with 'regentctl restore --discard' first, or use it with --replace-cluster and without --to");
+                            + ": remove it with 'regentctl restore --discard' first,"
+                            + " or use it with --replace-cluster and without --to");
         }
         copy.server().start();
         return describeCopy();
@@ -281,12 +286,15 @@ public final class RestoreJobs {
         boolean linked = Files.exists(
                 StateEntry.GENERATION_WORK.in(files.config().directories().stateDir()));
         if (change.kind() == GenerationRequest.Kind.RESTORE && (change.isUnderWay() || linked)) {
-            throw new PostgresException(
-                    "the cluster is being replaced: follow that with 'regentctl restore --replace-cluster', or add --cancel");
+            throw new PostgresException("the cluster is being replaced:"
+                    + " follow that with 'regentctl restore --replace-cluster', or add --cancel");
         }
     }
 
-    /** Stops the operator's copy on this timeline, after running the statements in it, and returns its data directory. Blocks. */
+    /**
+     * Stops the operator's copy on this timeline, after running the statements in it, and returns its data directory.
+     * Blocks.
+     */
     public Path beginGeneration(long timeline, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
         operations.stopAndWait(Exclusions.OF_COPIES, "the cluster is being replaced");
@@ -294,14 +302,17 @@ public final class RestoreJobs {
             throw new PostgresException("there is no restored copy: run 'regentctl restore --to TIME'");
         }
         if (copy.isOfAnotherVersion()) {
-            throw new PostgresException(
-                    "the copy is from before a major upgrade, so it cannot replace this cluster: copy its tables back, or run 'regent init --from-backup --to TIME' on new machines");
+            throw new PostgresException("the copy is from before a major upgrade, so it cannot replace this cluster:"
+                    + " copy its tables back, or run 'regent init --from-backup --to TIME' on new machines");
         }
         copy.server().beginGeneration(timeline, statements);
         return copy.data();
     }
 
-    /** Keeps the copy from ever running again, if it has become this data directory. Its files are then removed in the background. */
+    /**
+     * Keeps the copy from ever running again, if it has become this data directory. Its files are then removed in the
+     * background.
+     */
     public void retireCopy(Path successor) throws IOException {
         Path own = copy.data().resolve("global/pg_control");
         Path other = successor.resolve("global/pg_control");

@@ -41,7 +41,10 @@ record RestorePlan(
      */
     record Outcome(WalEnd end, Optional<Instant> lastTransaction, boolean atTarget) {}
 
-    /** Says what the data contains. Fails if that is not what was requested, because PostgreSQL takes any gap for the end. */
+    /**
+     * Says what the data contains. Fails if that is not what was requested, because PostgreSQL takes any gap for the
+     * end.
+     */
     RestoredContent judge(Outcome outcome) throws PostgresException {
         Instant asOf = outcome.lastTransaction().orElse(base.start());
         if (request.time().filter(asOf::isAfter).isPresent()) {

@@ -66,7 +66,9 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
                 request, base, tip, lastSegment, gap, reach.fork(), rival(request, tip), unarchived(tip));
     }
 
-    /** The archive's times tell when a history was replaced only if its files were archived in order and never copied. */
+    /**
+     * The archive's times tell when a history was replaced only if its files were archived in order and never copied.
+     */
     private Optional<Timeline> rival(RestoreTarget request, Timeline tip) {
         if (request.time().isEmpty() || request.timeline().isPresent()) {
             return Optional.empty();
@@ -147,7 +149,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         return tips;
     }
 
-    /** Returns the history of the highest timeline, and those of which the repository shows that they lived on beside it. */
+    /**
+     * Returns the history of the highest timeline, and those of which the repository shows that they lived on beside
+     * it.
+     */
     private Set<Timeline> latest() throws PostgresException {
         Timeline highest = Collections.max(ownTimelines());
         if (cluster.isPresent()) {

@@ -33,8 +33,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What the operations see of the cluster, and their writes to the DCS. Each write fails if its key has changed since it was
- * read. Thread-safe; the methods that use the DCS block for up to retry_timeout.
+ * What the operations see of the cluster, and their writes to the DCS. Each write fails if its key has changed since it
+ * was read. Thread-safe; the methods that use the DCS block for up to retry_timeout.
  */
 public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock clock, Runnable waker) {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterAccess.class);

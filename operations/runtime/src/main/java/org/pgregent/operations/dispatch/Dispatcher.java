@@ -17,7 +17,9 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
 
-/** Lets any agent accept any request: it finds a repeated one, and passes a new one on to the member that does the work. */
+/**
+ * Lets any agent accept any request: it finds a repeated one, and passes a new one on to the member that does the work.
+ */
 public final class Dispatcher {
     /** Chooses the member that answers a request. */
     public interface Placement<Q> {
@@ -93,7 +95,10 @@ public final class Dispatcher {
         answer(endpoint, call -> call.only().isPresent() ? handler.handle(call) : passOn(endpoint, placement, call));
     }
 
-    /** Serves an endpoint that starts an operation. A repetition is found before admission, which it might no longer pass. */
+    /**
+     * Serves an endpoint that starts an operation. A repetition is found before admission, which it might no longer
+     * pass.
+     */
     public <Q extends Record> void operate(
             Endpoint<Q, OperationStatus> endpoint, Placement<Q> placement, Starter<Q> starter) {
         answer(endpoint, call -> {

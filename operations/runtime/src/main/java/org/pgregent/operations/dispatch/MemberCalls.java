@@ -24,8 +24,8 @@ import org.pgregent.host.net.OwnThreads;
 import org.pgregent.host.net.RestRequests;
 
 /**
- * Sends requests of the administration API to the members. This agent's own are answered without the network. Elections,
- * failsafe mode and health checks have their own calls, because of their deadlines. The methods block.
+ * Sends requests of the administration API to the members. This agent's own are answered without the network.
+ * Elections, failsafe mode and health checks have their own calls, because of their deadlines. The methods block.
  */
 public record MemberCalls(NodeName me, Handlers handlers, Transport transport) {
     /** The limit for an answer that the member has in its memory. */

@@ -24,8 +24,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Runs this agent's operations, and remembers the recent ones across a restart. Each is recorded before its work begins,
- * so that a repeated request finds it. Thread-safe; only {@link #stopAndWait} and {@link #close} block.
+ * Runs this agent's operations, and remembers the recent ones across a restart. Each is recorded before its work
+ * begins, so that a repeated request finds it. Thread-safe; only {@link #stopAndWait} and {@link #close} block.
  */
 public final class OperationRegistry implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OperationRegistry.class);

@@ -19,8 +19,8 @@ import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * The plans that wait for their confirmation. A destructive operation has no other entry, so no caller can skip its checks.
- * Plans are only in memory, because they may contain a repository's keys. Thread-safe.
+ * The plans that wait for their confirmation. A destructive operation has no other entry, so no caller can skip its
+ * checks. Plans are only in memory, because they may contain a repository's keys. Thread-safe.
  */
 final class Plans {
     private static final Duration VALIDITY = Duration.ofHours(1);

@@ -12,8 +12,8 @@ import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.host.AtomicFiles;
 
 /**
- * A record in a JSON file whose field "format" has a version. A later agent may add fields within a version, and this one
- * keeps them. A file of another version is neither read nor replaced.
+ * A record in a JSON file whose field "format" has a version. A later agent may add fields within a version, and this
+ * one keeps them. A file of another version is neither read nor replaced.
  */
 public record StoredFormat<T extends Record>(Class<T> type, int version) {
     private static final String FORMAT = "format";

@@ -15,8 +15,8 @@ import org.pgregent.core.model.Settings;
 import org.pgregent.operations.dispatch.ClusterAccess;
 
 /**
- * Says whether the state of the cluster permits a restore, an upgrade, or one of the steps after it. Each check runs for the
- * plan, and again for its confirmation. It does no I/O.
+ * Says whether the state of the cluster permits a restore, an upgrade, or one of the steps after it. Each check runs
+ * for the plan, and again for its confirmation. It does no I/O.
  *
  * @param node the member that is asked
  */

@@ -93,8 +93,8 @@ record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
     }
 
     /**
-     * One number stays unused, because PostgreSQL looks for the latest timeline only up to a missing one. A recovery from an
-     * earlier backup thus stays in its own generation.
+     * One number stays unused, because PostgreSQL looks for the latest timeline only up to a missing one. A recovery
+     * from an earlier backup thus stays in its own generation.
      */
     private long nextTimeline() throws AdminException, PostgresException, IOException, InterruptedException {
         long archived = backups.highestTimeline();

@@ -14,8 +14,9 @@ import java.util.stream.Stream;
 import org.pgregent.host.AtomicFiles;
 
 /**
- * The lines in /etc/postgresql by which Debian takes a data directory for one of its own. An upgraded data directory keeps its
- * path, so purging the former version's package would delete it. The agent passes the directory itself, and needs no such line.
+ * The lines in /etc/postgresql by which Debian takes a data directory for one of its own. An upgraded data directory
+ * keeps its path, so purging the former version's package would delete it. The agent passes the directory itself, and
+ * needs no such line.
  */
 record DebianRegistration(Path dataDir, int newVersion) {
     private static final Pattern LINE = Pattern.compile("(?im)^[ \\t]*data_directory[ \\t=]*'([^'\\n]+)'");
@@ -25,9 +26,9 @@ record DebianRegistration(Path dataDir, int newVersion) {
     List<String> obstacles() throws IOException {
         return edited().keySet().stream()
                 .filter(file -> !Files.isWritable(file.getParent()))
-                .map(file ->
-                        "purging Debian's package of the former version would delete the upgraded data: remove data_directory from "
-                                + file)
+                .map(file -> "purging Debian's package of the former version would delete the upgraded data:"
+                        + " remove data_directory from "
+                        + file)
                 .toList();
     }
 

@@ -89,8 +89,8 @@ public final class GenerationSteps {
                 cluster.generation().ifPresent(this::leaveDebiansCluster);
                 if (Upgrade.hasRunSinceTheGate(data)) {
                     LoggerFactory.getLogger(GenerationSteps.class)
-                            .warn(
-                                    "The former data has run since the upgrade, so the new data is discarded, and this node will be cloned");
+                            .warn("The former data has run since the upgrade,"
+                                    + " so the new data is discarded, and this node will be cloned");
                     // An interrupted removal must not leave something that could be installed.
                     Files.deleteIfExists(data.directory().resolve("global/pg_control"));
                     data.remove();
@@ -130,7 +130,8 @@ public final class GenerationSteps {
         } catch (IOException e) {
             LoggerFactory.getLogger(GenerationSteps.class)
                     .warn(
-                            "Remove data_directory from the files in /etc/postgresql, or purging the former version's package will delete the data: {}",
+                            "Remove data_directory from the files in /etc/postgresql,"
+                                    + " or purging the former version's package will delete the data: {}",
                             e.toString());
         }
     }

@@ -19,16 +19,22 @@ import org.pgregent.operations.generation.Journal.Verb;
 import org.pgregent.pg.process.GenerationFile;
 
 /**
- * Exchanges the directories of two generations. All renames are first written to a journal, and each can be repeated, so that
- * the next agent completes what a crash has interrupted. The journal then remains as the list of the former data.
+ * Exchanges the directories of two generations. All renames are first written to a journal, and each can be repeated,
+ * so that the next agent completes what a crash has interrupted. The journal then remains as the list of the former
+ * data.
  */
 record Installation(NewData data, Path journals) {
-    /** The entries of a data directory that belong to the database. All others, such as the configuration, belong to the node. */
-    static final Pattern OF_THE_DATABASE = Pattern.compile(
-            "base|global|PG_VERSION|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact)");
+    /**
+     * The entries of a data directory that belong to the database. All others, such as the configuration, belong to the
+     * node.
+     */
+    static final Pattern OF_THE_DATABASE =
+            Pattern.compile("base|global|PG_VERSION|pg_(commit_ts|dynshmem|logical|multixact|notify"
+                    + "|replslot|serial|snapshots|stat|stat_tmp|subtrans|tblspc|twophase|wal|xact)");
 
-    private static final Pattern OF_ONE_RUN = Pattern.compile(
-            "postmaster\\..*|.*\\.signal|promote|backup_(label|manifest).*|tablespace_map.*|current_logfiles|lost\\+found|pg_upgrade_output.d|pg_control.*|"
+    private static final Pattern OF_ONE_RUN =
+            Pattern.compile("postmaster\\..*|.*\\.signal|promote|backup_(label|manifest).*|tablespace_map.*"
+                    + "|current_logfiles|lost\\+found|pg_upgrade_output.d|pg_control.*|"
                     + GenerationFile.NAME);
     private static final String FORMER = ".former-";
 
@@ -61,7 +67,10 @@ record Installation(NewData data, Path journals) {
         return Files.exists(NewData.sibling(data.live(), suffix)) ? unusedSuffix(change + 1000) : suffix;
     }
 
-    /** Copies the node's plain files. The others are moved by the journal: logs can be large, and a key may have to stay root's. */
+    /**
+     * Copies the node's plain files. The others are moved by the journal: logs can be large, and a key may have to stay
+     * root's.
+     */
     private void keepOwnFiles(Path former, List<Step> steps)
             throws PostgresException, IOException, InterruptedException {
         for (Path own : NewData.list(data.live())) {
@@ -83,7 +92,10 @@ record Installation(NewData data, Path journals) {
         NewData.run("sync", "-f", data.directory());
     }
 
-    /** The data directory leaves first and arrives last, so that it is never complete with another generation's tablespace. */
+    /**
+     * The data directory leaves first and arrives last, so that it is never complete with another generation's
+     * tablespace.
+     */
     List<Step> plan(String suffix, boolean withNewData) throws PostgresException, IOException, InterruptedException {
         List<Step> steps = new ArrayList<>();
         Path live = data.live();

@@ -41,8 +41,8 @@ import org.pgregent.host.DiskSpace;
 import org.pgregent.pg.process.ControlData;
 
 /**
- * The files of a stopped data directory, which other members fetch in compressed pieces. The receiver trusts no name in it, and
- * creates symbolic links only to places of its own choice.
+ * The files of a stopped data directory, which other members fetch in compressed pieces. The receiver trusts no name in
+ * it, and creates symbolic links only to places of its own choice.
  */
 record Manifest(Path root, List<Entry> entries) {
     private static final int BLOCK = 64 << 10;

@@ -121,7 +121,10 @@ record NewData(Path live) {
         }
     }
 
-    /** Creates a directory of the new data where this node has its counterpart. A tablespace that was dropped since goes beside the data directory. */
+    /**
+     * Creates a directory of the new data where this node has its counterpart. A tablespace that was dropped since goes
+     * beside the data directory.
+     */
     void createDirectory(String name, boolean tablespace) throws PostgresException, IOException, InterruptedException {
         Path own = directory().resolve(name);
         boolean linked = (tablespace || name.equals(WAL)) && Files.isSymbolicLink(live.resolve(name));

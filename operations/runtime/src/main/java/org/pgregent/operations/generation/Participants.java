@@ -63,7 +63,10 @@ record Participants(Map<MemberView, DataDirectories> running, List<NodeName> sto
         }
     }
 
-    /** Refuses if a member has left that should get the new data, or if one has come of which the operator does not know. */
+    /**
+     * Refuses if a member has left that should get the new data, or if one has come of which the operator does not
+     * know.
+     */
     void requireUnchanged(List<NodeName> inPlace, ClusterView now) throws RefusedException {
         List<NodeName> present = now.members().stream().map(MemberView::name).toList();
         boolean allKnown = present.stream().allMatch(name -> names().contains(name) || stopped.contains(name));

@@ -51,7 +51,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
-/** Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after it. Thread-safe. */
+/**
+ * Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after
+ * it. Thread-safe.
+ */
 public final class PgGenerations implements Generations, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
     private static final Duration RETRY_DELAY = Duration.ofSeconds(2);

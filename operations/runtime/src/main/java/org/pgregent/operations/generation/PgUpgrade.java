@@ -26,7 +26,8 @@ import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.sql.Connections;
 
 /**
- * Runs initdb and pg_upgrade, for the upgrade and for its rehearsal. Their servers listen only in a private directory. The methods block.
+ * Runs initdb and pg_upgrade, for the upgrade and for its rehearsal. Their servers listen only in a private directory.
+ * The methods block.
  *
  * @param owner the superuser that initdb has created, as which pg_upgrade must connect
  * @param carried the parameters that the new data must have from the start
@@ -108,7 +109,10 @@ record PgUpgrade(
         return BackupSettings.quoted(options).replaceAll("[\"$`\\\\]", "\\\\$0");
     }
 
-    /** The files to which pg_upgrade refers are removed with the new data, so the message quotes them, without their statements. */
+    /**
+     * The files to which pg_upgrade refers are removed with the new data, so the message quotes them, without their
+     * statements.
+     */
     private static String reason(List<String> output, Path to) throws IOException {
         String text = output.stream()
                 .filter(line -> !line.matches(

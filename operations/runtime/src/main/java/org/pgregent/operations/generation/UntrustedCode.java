@@ -27,8 +27,8 @@ import org.pgregent.pg.process.Programs;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds the functions and domains of ordinary users. PostgreSQL can run their code as the superuser who restores the schema. A
- * user can create one at any time, so only a dump or a stopped server proves that there is none.
+ * Finds the functions and domains of ordinary users. PostgreSQL can run their code as the superuser who restores the
+ * schema. A user can create one at any time, so only a dump or a stopped server proves that there is none.
  */
 final class UntrustedCode {
     static final String OWNERS = "SELECT rolname FROM pg_roles WHERE NOT rolsuper AND oid IN"
@@ -44,7 +44,10 @@ final class UntrustedCode {
 
     private UntrustedCode() {}
 
-    /** The dump has a heading for each object. A name that imitates a part of one can only make the object count as untrusted. */
+    /**
+     * The dump has a heading for each object. A name that imitates a part of one can only make the object count as
+     * untrusted.
+     */
     static void requireNoneInDump(Path dump, List<String> superusers) throws PostgresException, IOException {
         try (Stream<String> lines = Files.lines(dump, StandardCharsets.ISO_8859_1)) {
             if (!lines.filter(HEADING.asMatchPredicate())
@@ -107,7 +110,10 @@ final class UntrustedCode {
         return values;
     }
 
-    /** An interrupt would kill the server, and the crash recovery would empty the unlogged tables. It exits after its input. */
+    /**
+     * An interrupt would kill the server, and the crash recovery would empty the unlogged tables. It exits after its
+     * input.
+     */
     private static Commands.Result runToItsEnd(List<String> command, String input, Consumer<String> onLine)
             throws PostgresException, InterruptedException {
         FutureTask<Commands.Result> run =
@@ -125,7 +131,7 @@ final class UntrustedCode {
     }
 
     private static PostgresException found() {
-        return new PostgresException(
-                "an ordinary user has just created a function or a domain, whose code would run as a superuser: repeat this command to see who");
+        return new PostgresException("an ordinary user has just created a function or a domain,"
+                + " whose code would run as a superuser: repeat this command to see who");
     }
 }

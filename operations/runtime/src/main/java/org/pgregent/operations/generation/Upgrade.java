@@ -79,7 +79,9 @@ public final class Upgrade {
         });
     }
 
-    /** Reads what the new data must have in common with the running server. pg_upgrade itself carries the locale over. */
+    /**
+     * Reads what the new data must have in common with the running server. pg_upgrade itself carries the locale over.
+     */
     PgUpgrade tool(int version, StateEntry directory) throws PostgresException, InterruptedException {
         Map<String, String> carried = new TreeMap<>();
         query(CARRIED).stream().map(line -> line.split("=", 2)).forEach(pair -> carried.put(pair[0], pair[1]));
@@ -98,10 +100,13 @@ public final class Upgrade {
                 orphans);
     }
 
-    /** Returns the logical slots that cannot be carried over: all before version 17, and later those that nobody reads to the end. */
+    /**
+     * Returns the logical slots that cannot be carried over: all before version 17, and later those that nobody reads
+     * to the end.
+     */
     List<String> lostSlots() throws PostgresException, InterruptedException {
-        return query(
-                "SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT temporary AND (NOT active OR current_setting('server_version_num')::int < 170000)");
+        return query("SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT"
+                + " temporary AND (NOT active OR current_setting('server_version_num')::int < 170000)");
     }
 
     void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
@@ -224,7 +229,10 @@ public final class Upgrade {
         return Files.exists(then) && Files.exists(now) && Files.mismatch(then, now) >= 0;
     }
 
-    /** Makes the former data usable again, wherever pg_upgrade was interrupted. That is safe because the new data has had no client. */
+    /**
+     * Makes the former data usable again, wherever pg_upgrade was interrupted. That is safe because the new data has
+     * had no client.
+     */
     void repair(NewData data) throws PostgresException, IOException, InterruptedException {
         for (Path directory : List.of(data.directory(), data.live())) {
             new RecoveryServer(List.of(), programs, directory, directory, 0, Map.of())

@@ -27,14 +27,18 @@ import org.pgregent.pg.process.ArchiveCommand;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.ServerLog;
 
-/** Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes nothing else, and blocks. */
+/**
+ * Finds this node's obstacles to a major upgrade and, on the primary, rehearses it on a copy of the schema. It changes
+ * nothing else, and blocks.
+ */
 final class UpgradeCheck {
 
     /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
     private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
 
-    private static final String SCHEMA_BYTES =
-            "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT count(*) FROM pg_class) FROM pg_class WHERE relnamespace = 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'";
+    private static final String SCHEMA_BYTES = "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT"
+            + " count(*) FROM pg_class) FROM pg_class WHERE relnamespace ="
+            + " 'pg_catalog'::regnamespace AND relkind = 'r' AND relname <> 'pg_largeobject'";
 
     private static final String OBSTACLES_ON_THE_PRIMARY = """
             SELECT 'there are prepared transactions: commit them or roll them back' FROM pg_prepared_xacts
@@ -88,9 +92,9 @@ final class UpgradeCheck {
         try {
             int present = PgVersions.ofDataDirectory(config.dataDir());
             if (version < 18 || version <= present || present < 13) {
-                throw new PostgresException(
-                        "it has version " + present
-                                + ": upgrade from 13 or later to a later version, and at least to 18, the first that keeps the planner's statistics");
+                throw new PostgresException("it has version " + present
+                        + ": upgrade from 13 or later to a later version,"
+                        + " and at least to 18, the first that keeps the planner's statistics");
             }
             obstacles.addAll(NewData.beside(config.dataDir()).obstacles());
             checkServer();
@@ -101,10 +105,9 @@ final class UpgradeCheck {
             }
             new ParameterCheck(upgrade.files, tool.next())
                     .errorsInFiles()
-                    .forEach(
-                            error -> obstacles.add(
-                                    "version " + version + " rejects the configuration (" + error
-                                            + "): remove that with 'regentctl edit-config' or ALTER SYSTEM RESET, or from the node's files"));
+                    .forEach(error -> obstacles.add("version " + version + " rejects the configuration (" + error
+                            + "): remove that with 'regentctl edit-config' or"
+                            + " ALTER SYSTEM RESET, or from the node's files"));
             int before = obstacles.size();
             checkDatabases(tool);
             if (obstacles.size() == before) {
@@ -136,14 +139,15 @@ final class UpgradeCheck {
             lostSlots = upgrade.lostSlots();
             walRate = Long.parseLong(upgrade.query(WAL_RATE).get(0));
             if (seen.backup().isPresent()) {
-                notes.add(
-                        "The agents will take a new full backup. 'regentctl restore' needs the former version's programs for earlier times, and cannot reach those between the upgrade and that backup.");
+                notes.add("The agents will take a new full backup."
+                        + " 'regentctl restore' needs the former version's programs for earlier times,"
+                        + " and cannot reach those between the upgrade and that backup.");
             } else if (!Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
-                    .containsAll(
-                            upgrade.query(
-                                    "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))"))) {
-                notes.add(
-                        "Timelines begin at 1 again, so your archive needs a place for each version, such as one with $(cat PG_VERSION) in its path. With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
+                    .containsAll(upgrade.query("SELECT concat(current_setting('archive_command'),"
+                            + " current_setting('archive_library', true))"))) {
+                notes.add("Timelines begin at 1 again, so your archive needs a place for each version,"
+                        + " such as one with $(cat PG_VERSION) in its path."
+                        + " With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
             }
         } else if (!seen.postgres().isStreaming()
                 || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
@@ -156,9 +160,9 @@ final class UpgradeCheck {
 
     private void checkDatabases(PgUpgrade tool) throws PostgresException, IOException, InterruptedException {
         List<String> directories = NewData.run(tool.next().find("pg_config"), "--pkglibdir", "--sharedir");
-        Set<String> libraries = new TreeSet<>(
-                upgrade.query(
-                        "SELECT btrim(unnest(string_to_array(setting, ',')), ' \"') FROM pg_settings WHERE name IN ('shared_preload_libraries', 'session_preload_libraries', 'archive_library')"));
+        Set<String> libraries = new TreeSet<>(upgrade.query("SELECT btrim(unnest(string_to_array(setting, ',')),"
+                + " ' \"') FROM pg_settings WHERE name IN ('shared_preload_libraries',"
+                + " 'session_preload_libraries', 'archive_library')"));
         long bytes = 64 << 20;
         for (String database :
                 upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
@@ -168,10 +172,10 @@ final class UpgradeCheck {
                     ? List.of()
                     : upgrade.query(database, UntrustedCode.OWNERS);
             if (!owners.isEmpty()) {
-                obstacles.add(
-                        "any pg_upgrade, and also its rehearsal, runs functions and domain constraints as a superuser, and "
-                                + owners + " own some in the database " + database
-                                + ": if you trust that code, add --trust-schema");
+                obstacles.add("any pg_upgrade, and also its rehearsal,"
+                        + " runs functions and domain constraints as a superuser, and "
+                        + owners + " own some in the database " + database
+                        + ": if you trust that code, add --trust-schema");
             }
             if (seen.postgres().isPrimary()) {
                 upgrade.query(database, NEEDED_LOCKS)
@@ -246,8 +250,9 @@ final class UpgradeCheck {
                                     Deadline.in(Duration.ofMinutes(1)))
                             .isSuccess()
                     && !fetch.get().contains("pgbackrest")) {
-                obstacles.add(
-                        "restore_command would give the new version the former one's timelines, and no standby would start: remove it for now, or give each version its own archive, as with $(cat PG_VERSION) in the path");
+                obstacles.add("restore_command would give the new version the former one's timelines,"
+                        + " and no standby would start: remove it for now,"
+                        + " or give each version its own archive, as with $(cat PG_VERSION) in the path");
             }
             tryStart(tool, next);
             if (seen.postgres().isPrimary()) {
@@ -263,8 +268,9 @@ final class UpgradeCheck {
         StringBuilder text = new StringBuilder();
         tool.carried().forEach((name, value) -> ConfFile.appendLine(text, name, value));
         upgrade
-                .query(
-                        "SELECT name || '=' || setting FROM pg_settings WHERE name ~ '^(ssl|hba_file|ident_file)' AND setting <> '' AND (source <> 'default' OR name ~ '_file$')")
+                .query("SELECT name || '=' || setting FROM pg_settings WHERE name ~"
+                        + " '^(ssl|hba_file|ident_file)' AND setting <> ''"
+                        + " AND (source <> 'default' OR name ~ '_file$')")
                 .stream()
                 .map(line -> line.split("=", 2))
                 .forEach(pair -> ConfFile.appendLine(

@@ -8,7 +8,10 @@ import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Runs a check on request, at most once at a time, and on a thread of its own, because a failing disk can block it forever. */
+/**
+ * Runs a check on request, at most once at a time, and on a thread of its own, because a failing disk can block it
+ * forever.
+ */
 final class BackgroundCheck<T> {
 
     private static final Logger LOG = LoggerFactory.getLogger(BackgroundCheck.class);

@@ -87,7 +87,8 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
                 .ifPresent(label -> findings.add(warning(
                         Check.BACKUP,
                         "The backup " + label + " has found pages with checksum errors",
-                        "Find them with pg_amcheck. If a standby is intact, switch over to it, reinitialize the former primary,"
+                        "Find them with pg_amcheck. If a standby is intact,"
+                                + " switch over to it, reinitialize the former primary,"
                                 + " and run 'regentctl backup now --full'")));
         defects.lackOfRoom()
                 .ifPresent(why -> findings.add(warning(

@@ -120,14 +120,13 @@ final class CertificateChecks {
             long days = Duration.between(now, expiry).toDays();
             return days >= CERTIFICATE_WARNING_DAYS
                     ? Optional.empty()
-                    : Optional.of(
-                            new Finding(
-                                    Check.CERTIFICATE,
-                                    days < CERTIFICATE_CRITICAL_DAYS,
-                                    "The certificate %s on %s %s at %s"
-                                            .formatted(
-                                                    file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                                    "Replace it and run 'regentctl reload', or if it is the CA of 'regent init', run 'regent rotate'"));
+                    : Optional.of(new Finding(
+                            Check.CERTIFICATE,
+                            days < CERTIFICATE_CRITICAL_DAYS,
+                            "The certificate %s on %s %s at %s"
+                                    .formatted(file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
+                            "Replace it and run 'regentctl reload',"
+                                    + " or if it is the CA of 'regent init', run 'regent rotate'"));
         } catch (IOException e) {
             return Optional.of(warning(
                     Check.CERTIFICATE,

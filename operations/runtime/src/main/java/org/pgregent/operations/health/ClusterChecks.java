@@ -69,12 +69,12 @@ final class ClusterChecks {
             withoutSynchronousStandby().or(Forecast.of(survey)::finding).ifPresent(findings::add);
         }
         if (survey.serving().size() > 1) {
-            findings.add(
-                    new Finding(
-                            Check.LEADER,
-                            true,
-                            Finding.list(survey.serving(), "and") + " each accept writes",
-                            "Stop the agent and PostgreSQL on the one that 'regentctl list' does not show as the leader, and copy its data directory: its agent would discard its commits"));
+            findings.add(new Finding(
+                    Check.LEADER,
+                    true,
+                    Finding.list(survey.serving(), "and") + " each accept writes",
+                    "Stop the agent and PostgreSQL on the one that 'regentctl list' does not show"
+                            + " as the leader, and copy its data directory: its agent would discard its commits"));
         }
         findings.addAll(CertificateChecks.witnesses(survey.dcs(), cluster, now));
         findings.addAll(clocks());

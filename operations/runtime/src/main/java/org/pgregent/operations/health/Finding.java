@@ -35,7 +35,10 @@ public record Finding(Check check, Severity severity, String problem, String rem
         return new Finding(check, Severity.NOTICE, problem, remedy, "");
     }
 
-    /** The kinds of problems, causes before their effects. Their labels appear in JSON, in metrics and in docs/health.md. */
+    /**
+     * The kinds of problems, causes before their effects. Their labels appear in JSON, in metrics and in
+     * docs/health.md.
+     */
     public enum Check {
         DCS,
         LEADER,

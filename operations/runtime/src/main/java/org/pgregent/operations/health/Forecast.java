@@ -109,7 +109,9 @@ record Forecast(List<NodeName> successors, String outcome, Optional<Finding> fin
                 && !survey.has(name, Fact.CANNOT_LEAD);
     }
 
-    /** The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag. */
+    /**
+     * The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag.
+     */
     private static boolean isEligible(Survey survey, Cycle cycle, MemberView member) {
         boolean lags = survey.reports().values().stream()
                 .anyMatch(report -> report.lagging().contains(member.name().value()));

@@ -160,7 +160,9 @@ public final class Health {
         return own().join().toJson();
     }
 
-    /** Returns the findings without waiting and without asking other members. This node's are those of the previous run. */
+    /**
+     * Returns the findings without waiting and without asking other members. This node's are those of the previous run.
+     */
     public List<Finding> known() {
         Optional<Finding> removal = removal();
         if (removal.isPresent()) {
@@ -255,7 +257,9 @@ public final class Health {
                 .exceptionally(failure -> CertificateChecks.afterFailedRequest(member, failure));
     }
 
-    /** PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time. */
+    /**
+     * PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time.
+     */
     private CompletableFuture<Optional<State>> askServer(
             MemberView member, CompletableFuture<Optional<NodeReport>> agent) {
         CompletableFuture<Optional<State>> reported = agent.copy()

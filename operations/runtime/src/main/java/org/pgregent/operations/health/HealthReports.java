@@ -51,7 +51,8 @@ final class HealthReports {
 
     private static String forecast(Survey survey, boolean down) {
         if (!survey.expired().isEmpty()) {
-            return "Until the renewal, only the connections that are open keep working, and a failover may be impossible";
+            return "Until the renewal, only the connections that are open keep working,"
+                    + " and a failover may be impossible";
         }
         return down ? Outage.of(survey).forecast() : Forecast.of(survey).sentence(survey);
     }

@@ -6,8 +6,9 @@ import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.PostgresView;
 
 /**
- * Estimates from the HA cycles until when the cluster has accepted writes. A lost primary keeps its leader key for a ttl, so
- * on a standby that key is evidence only for an earlier time, and newly received WAL is evidence for now. Thread-safe.
+ * Estimates from the HA cycles until when the cluster has accepted writes. A lost primary keeps its leader key for a
+ * ttl, so on a standby that key is evidence only for an earlier time, and newly received WAL is evidence for now.
+ * Thread-safe.
  */
 public final class LastCommit {
 

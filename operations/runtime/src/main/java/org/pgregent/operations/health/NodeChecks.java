@@ -35,7 +35,9 @@ import org.pgregent.operations.pooler.PgClients;
 import org.pgregent.pg.observe.Diagnostics;
 import org.pgregent.pg.process.DataDirectory;
 
-/** The checks that only a node itself can make. They query PostgreSQL, the file system and the poolers, and may block. */
+/**
+ * The checks that only a node itself can make. They query PostgreSQL, the file system and the poolers, and may block.
+ */
 public final class NodeChecks {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
@@ -222,7 +224,8 @@ public final class NodeChecks {
                 report.findings()
                         .add(Finding.notice(
                                 Check.POOLER,
-                                "The pooler cannot enforce line %s of pg_hba.conf, and refuses the clients that depend on it"
+                                ("The pooler cannot enforce line %s of pg_hba.conf,"
+                                                + " and refuses the clients that depend on it")
                                         .formatted(Finding.list(status.refusedLines(), "and")),
                                 "Let them use PostgreSQL's own port"));
             }
@@ -286,7 +289,8 @@ public final class NodeChecks {
                                 Check.SLOT,
                                 "The %sreplication slot %s on %s retains %s of WAL"
                                         .formatted(unused ? "inactive " : "", slot.name(), name, size(retained)),
-                                "Let its consumer catch up, or drop the slot and remove it from 'slots' with 'regentctl edit-config'")
+                                "Let its consumer catch up, or drop the slot and"
+                                        + " remove it from 'slots' with 'regentctl edit-config'")
                         .about(slot.name()));
             }
         }
@@ -302,7 +306,8 @@ public final class NodeChecks {
                                         name,
                                         server.archiveFails() ? "fails" : "is behind",
                                         server.archiveDelay().toSeconds()),
-                        "Repair archive_command before pg_wal fills the disk; 'regentctl logs %s --postgres' shows its errors"
+                        ("Repair archive_command before pg_wal fills the disk;"
+                                        + " 'regentctl logs %s --postgres' shows its errors")
                                 .formatted(name)))
                 : Optional.empty();
     }

@@ -64,7 +64,8 @@ record Outage(Finding cause, String forecast) {
                         survey.detail(name, NodeReport.ALTERED)
                                         .filter(names -> names.contains("default_transaction_read_only"))
                                         .isPresent()
-                                ? "Run ALTER SYSTEM RESET default_transaction_read_only and SELECT pg_reload_conf() there"
+                                ? "Run ALTER SYSTEM RESET default_transaction_read_only"
+                                        + " and SELECT pg_reload_conf() there"
                                 : "Run 'regentctl edit-config -p default_transaction_read_only=off'",
                         NEEDS_OPERATOR);
             case WRAPAROUND ->

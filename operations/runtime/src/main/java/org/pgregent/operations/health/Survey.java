@@ -130,7 +130,9 @@ record Survey(
         return dcs.stream().filter(Dcs.Server::serving).count() - (dcs.size() / 2 + 1);
     }
 
-    /** Returns the members that do not answer. One that this agent has never seen has the name of its replication slot. */
+    /**
+     * Returns the members that do not answer. One that this agent has never seen has the name of its replication slot.
+     */
     SortedSet<String> lost() {
         SortedSet<String> lost = new TreeSet<>(cluster().absentMembers());
         members.keySet().forEach(name -> {

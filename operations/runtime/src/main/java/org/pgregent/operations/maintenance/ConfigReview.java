@@ -55,7 +55,10 @@ public final class ConfigReview {
         return new DynamicConfig(config.section("postgresql")).section(section);
     }
 
-    /** A member that cannot check causes only a warning. One that runs Patroni causes none, as patronictl's users expect. */
+    /**
+     * A member that cannot check causes only a warning. One that runs Patroni causes none, as patronictl's users
+     * expect.
+     */
     public static ConfigFindings unchecked(Problem why) {
         return new ConfigFindings(
                 List.of(), why.reason() == Reason.UNSUPPORTED ? Optional.empty() : Optional.of(why.message()));

@@ -146,8 +146,8 @@ public record MaintenanceActions(Dispatcher dispatcher) {
     }
 
     /**
-     * Refuses unless all members accept this agent's requests, and none runs conflicting work. A rolling restart stays on its
-     * agent after its own switchover, so the next leader's registry does not know it.
+     * Refuses unless all members accept this agent's requests, and none runs conflicting work. A rolling restart stays
+     * on its agent after its own switchover, so the next leader's registry does not know it.
      */
     public void requireAlone(OperationKind kind) throws AdminException {
         OperationList all = dispatcher.directory().list();

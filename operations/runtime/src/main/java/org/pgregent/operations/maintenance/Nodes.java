@@ -6,7 +6,10 @@ import java.util.Set;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.FailedException;
 
-/** The nodes that a {@link Rollout} renews: pods or PostgreSQL servers, named like their members. Every method may block. */
+/**
+ * The nodes that a {@link Rollout} renews: pods or PostgreSQL servers, named like their members. Every method may
+ * block.
+ */
 public interface Nodes {
 
     /**
@@ -35,8 +38,8 @@ public interface Nodes {
     String activity();
 
     /**
-     * Switches over to a candidate that the agents choose. Throws a {@link FailedException} if the switchover started but
-     * failed, and a RefusedException if the node is not the leader or the request is refused.
+     * Switches over to a candidate that the agents choose. Throws a {@link FailedException} if the switchover started
+     * but failed, and a RefusedException if the node is not the leader or the request is refused.
      */
     void switchOver(String leader) throws AdminException, InterruptedException;
 }

@@ -58,7 +58,9 @@ public final class RestartedServers implements Nodes {
     private final Map<String, String> urls = new LinkedHashMap<>();
     private final Map<String, Status> statuses = new HashMap<>();
 
-    /** Refuses a restart that cannot succeed. Any member that disappears later stops it, even one that is not restarted. */
+    /**
+     * Refuses a restart that cannot succeed. Any member that disappears later stops it, even one that is not restarted.
+     */
     public RestartedServers(Roster roster, Transport transport, RestartRequest request) throws AdminException {
         ClusterMembers cluster = roster.read();
         this.roster = roster;

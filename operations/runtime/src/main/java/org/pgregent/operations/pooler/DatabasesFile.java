@@ -16,7 +16,9 @@ import org.pgregent.host.AtomicFiles;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Sets the host and port of the entries in PgBouncer's [databases] section, and leaves the rest of the file as it is. */
+/**
+ * Sets the host and port of the entries in PgBouncer's [databases] section, and leaves the rest of the file as it is.
+ */
 final class DatabasesFile {
 
     private static final Logger LOG = LoggerFactory.getLogger(DatabasesFile.class);

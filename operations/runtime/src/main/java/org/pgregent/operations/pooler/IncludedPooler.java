@@ -162,9 +162,9 @@ public final class IncludedPooler implements AutoCloseable {
             return Optional.of(
                     files.directory() + " is too long a path for a Unix socket; use a shorter regent.state_dir");
         }
-        return Optional.of(
-                        "PgBouncer would give its password to any program at the primary's address; under postgresql.authentication.replication,"
-                                + " set sslmode: verify-ca and sslrootcert, or accept the risk with require_auth: ''")
+        return Optional.of("PgBouncer would give its password to any program at the primary's address;"
+                        + " under postgresql.authentication.replication,"
+                        + " set sslmode: verify-ca and sslrootcert, or accept the risk with require_auth: ''")
                 .filter(any -> !options.getOrDefault("sslmode", "").startsWith("verify-")
                         && !"".equals(options.get("require_auth")));
     }
@@ -181,14 +181,18 @@ public final class IncludedPooler implements AutoCloseable {
         }
     }
 
-    /** PgBouncer itself only warns if one of several addresses is in use, and its clients would then reach another program. */
+    /**
+     * PgBouncer itself only warns if one of several addresses is in use, and its clients would then reach another
+     * program.
+     */
     private static void requireFree(List<String> addresses, int port) throws PostgresException {
         for (String address : addresses) {
             try (ServerSocket socket = new ServerSocket()) {
                 socket.bind(address.equals("*") ? new InetSocketAddress(port) : new InetSocketAddress(address, port));
             } catch (IOException e) {
                 throw new PostgresException(
-                        "PgBouncer cannot listen on %s:%s (%s); if its package's own service has that port, run 'systemctl disable --now pgbouncer'"
+                        ("PgBouncer cannot listen on %s:%s (%s); if its package's own"
+                                        + " service has that port, run 'systemctl disable --now pgbouncer'")
                                 .formatted(address, port, e.getMessage()),
                         e);
             }
@@ -327,8 +331,8 @@ public final class IncludedPooler implements AutoCloseable {
     }
 
     /**
-     * The data of a new primary may have the functions of an earlier agent or, after a restore, none. This does not wait
-     * for the end of a drain, because the clients that it holds would then be refused.
+     * The data of a new primary may have the functions of an earlier agent or, after a restore, none. This does not
+     * wait for the end of a drain, because the clients that it holds would then be refused.
      */
     private void prepareNewPrimary(PostgresView postgres) throws InterruptedException {
         boolean isNew = postgres.isPrimary() && !postgres.postmasterId().equals(lastPrimary);

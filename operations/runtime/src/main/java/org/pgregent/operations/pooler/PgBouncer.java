@@ -62,7 +62,9 @@ final class PgBouncer implements AutoCloseable {
     private Optional<PoolerPlan> wanted = Optional.empty();
     private boolean closed;
 
-    /** The connection on which PAUSE is waiting. PAUSE does not return once it has been superseded, so it is aborted. */
+    /**
+     * The connection on which PAUSE is waiting. PAUSE does not return once it has been superseded, so it is aborted.
+     */
     private Optional<Connection> pausing = Optional.empty();
 
     private volatile ClientsView.Poolers state = new ClientsView.Poolers(Optional.empty(), false);
@@ -149,8 +151,8 @@ final class PgBouncer implements AutoCloseable {
     }
 
     /**
-     * A deployment may overwrite the file. It also names a former leader if the pooler was down while the leader changed
-     * and changed back. A plan without members is ignored, because its leader is only the last known one.
+     * A deployment may overwrite the file. It also names a former leader if the pooler was down while the leader
+     * changed and changed back. A plan without members is ignored, because its leader is only the last known one.
      */
     private boolean isFileOutdated(PoolerPlan plan) {
         return plan.drain().isEmpty()
@@ -448,9 +450,9 @@ final class PgBouncer implements AutoCloseable {
             while (pool.next()) {
                 if (pool.getString("pool_mode").equals("session")
                         && !pool.getString("database").equals("pgbouncer")) {
-                    return Optional.of(
-                            "pooler %s uses session pooling for database %s, and cannot pause while a client is connected: set pool_mode = transaction"
-                                    .formatted(config.console(), pool.getString("database")));
+                    return Optional.of(("pooler %s uses session pooling for database %s,"
+                                    + " and cannot pause while a client is connected: set pool_mode = transaction")
+                            .formatted(config.console(), pool.getString("database")));
                 }
             }
             return Optional.empty();
@@ -472,10 +474,13 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
-    /** The kernel gives each connection to any of the processes that share a port, so try until the paused one is hit. */
+    /**
+     * The kernel gives each connection to any of the processes that share a port, so try until the paused one is hit.
+     */
     private void resumeAllProcesses(boolean reload) throws SQLException {
         LOG.warn(
-                "Pooler {} uses so_reuseport. If it has several processes, list each in regent.poolers, with its unix_socket_dir as the host",
+                "Pooler {} uses so_reuseport. If it has several processes,"
+                        + " list each in regent.poolers, with its unix_socket_dir as the host",
                 config.console());
         for (int i = 0; i < RESUMES_ON_SHARED_PORT; i++) {
             try (Connection console = console();

@@ -24,7 +24,9 @@ import org.pgregent.pg.sql.LocalSql;
 /** The poolers of this node and the client sessions of its PostgreSQL. Thread-safe. */
 public final class PgClients implements Clients, AutoCloseable {
 
-    /** A client declares that it closes its session during a drain by taking the shared advisory lock (1919248229, 1). */
+    /**
+     * A client declares that it closes its session during a drain by taking the shared advisory lock (1919248229, 1).
+     */
     private static final String SESSIONS = """
             SELECT pid, usename, extract(epoch FROM now() - backend_start) * 1000, extract(epoch FROM now() - xact_start) * 1000,
                    pid IN (SELECT pid FROM pg_locks WHERE locktype = 'advisory' AND (classid, objid, objsubid) = (1919248229, 1, 2))

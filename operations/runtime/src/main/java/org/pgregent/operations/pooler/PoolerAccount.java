@@ -21,7 +21,10 @@ import org.pgregent.pg.sql.PoolerPassword;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The role with which the included pooler reads passwords and rules from the primary. Not thread-safe; its methods block. */
+/**
+ * The role with which the included pooler reads passwords and rules from the primary. Not thread-safe; its methods
+ * block.
+ */
 final class PoolerAccount implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(PoolerAccount.class);

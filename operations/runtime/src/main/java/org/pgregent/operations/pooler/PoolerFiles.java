@@ -86,13 +86,18 @@ record PoolerFiles(Path directory) {
         return STARTUP.formatted(String.join(",", addresses), port, directory);
     }
 
-    /** The aliases have pools of their own, so that neither clients nor a flood of logins can delay the script's probe. */
+    /**
+     * The aliases have pools of their own, so that neither clients nor a flood of logins can delay the script's probe.
+     */
     boolean writeDatabases(Upstream leader, String database) throws IOException {
         String entries = DATABASES.formatted(database.replace("'", "''"));
         return write("databases.ini", DatabasesFile.pointedTo(entries, leader.host(), leader.port()));
     }
 
-    /** PostgreSQL keeps its rules if pg_hba.conf has an error. So can the pooler, but only while the groups are unchanged. */
+    /**
+     * PostgreSQL keeps its rules if pg_hba.conf has an error. So can the pooler, but only while the groups are
+     * unchanged.
+     */
     boolean writeRules(PoolerAccount.Server primary) throws IOException, PostgresException {
         String header = "# memberships " + primary.memberships() + "\n";
         if (primary.rules().isEmpty()

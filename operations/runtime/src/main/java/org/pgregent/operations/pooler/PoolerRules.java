@@ -7,14 +7,18 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * The primary's pg_hba.conf, translated for PgBouncer. PostgreSQL sees only the pooler's address, and PgBouncer skips the
- * lines that it does not understand, even those that reject. The translation never admits a client that PostgreSQL would refuse.
+ * The primary's pg_hba.conf, translated for PgBouncer. PostgreSQL sees only the pooler's address, and PgBouncer skips
+ * the lines that it does not understand, even those that reject. The translation never admits a client that PostgreSQL
+ * would refuse.
  *
  * @param refused the numbers of the lines that PgBouncer cannot enforce
  */
 record PoolerRules(String text, List<Integer> refused) {
 
-    /** The socket is in a private directory. The aliases of the agent's database would bypass the rules for that database. */
+    /**
+     * The socket is in a private directory. The aliases of the agent's database would bypass the rules for that
+     * database.
+     */
     private static final String OWN = """
             local pgregent_probe pgregent_pooler trust
             host pgbouncer,pgregent_auth,pgregent_probe all 0.0.0.0/0 reject
@@ -34,7 +38,10 @@ record PoolerRules(String text, List<Integer> refused) {
     /** PgBouncer lacks these two keywords. */
     private static final Pattern DATABASE = Pattern.compile("(?!samerole$|samegroup$|/)[ -~]{1,63}");
 
-    /** Stands for roles that cannot be named. If their line does not admit them, credentials() in pooler.sql refuses them. */
+    /**
+     * Stands for roles that cannot be named. If their line does not admit them, credentials() in pooler.sql refuses
+     * them.
+     */
     private static final String UNNAMEABLE_ROLES = "+";
 
     private static final Pattern NETWORK = Pattern.compile("[0-9a-f.:]+ [0-9a-f.:]+");

@@ -40,7 +40,8 @@ final class JdbcBenchmark {
                 }
                 Stream.of(micros).forEach(Arrays::sort);
                 System.out.printf(
-                        "pgjdbc: %.1f µs; pgregent with the gate: %.1f µs; median ratio %.3f (quartiles %.3f and %.3f)%n",
+                        "pgjdbc: %.1f µs; pgregent with the gate: %.1f µs;"
+                                + " median ratio %.3f (quartiles %.3f and %.3f)%n",
                         micros[0][ROUNDS / 2],
                         micros[1][ROUNDS / 2],
                         micros[2][ROUNDS / 2],

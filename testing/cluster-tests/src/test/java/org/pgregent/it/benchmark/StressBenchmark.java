@@ -15,8 +15,8 @@ import org.pgregent.launcher.demo.DemoNode;
 import org.pgregent.launcher.demo.LocalCluster;
 
 /**
- * Counts how often a cluster with the settings of {@code regent init} replaces or restarts its primary while the CPUs and the
- * disk are saturated and its machines stall. Run by {@code bin/bench stress}.
+ * Counts how often a cluster with the settings of {@code regent init} replaces or restarts its primary while the CPUs
+ * and the disk are saturated and its machines stall. Run by {@code bin/bench stress}.
  */
 final class StressBenchmark {
 
@@ -69,8 +69,8 @@ final class StressBenchmark {
                         commits.length, minutes, longest / 1e9);
                 assertThat(stress.exitValue()).as("the exit code of stress-ng").isZero();
                 assertThat(lost)
-                        .as(
-                                "primaries that were replaced or restarted; see testing/cluster-tests/target/it-logs/stress")
+                        .as("primaries that were replaced or restarted;"
+                                + " see testing/cluster-tests/target/it-logs/stress")
                         .isZero();
             } finally {
                 stress.destroy();

@@ -40,7 +40,8 @@ final class UpgradeBenchmark {
                 for (int table = 0; table < Integer.parseInt(size[0]); table += 50) {
                     harness.execute(
                             primary,
-                            "DO $$ BEGIN FOR i IN %s..%s LOOP EXECUTE format('CREATE TABLE t%%s (id serial PRIMARY KEY, body text)', i); END LOOP; END $$"
+                            ("DO $$ BEGIN FOR i IN %s..%s LOOP EXECUTE format('CREATE TABLE"
+                                            + " t%%s (id serial PRIMARY KEY, body text)', i); END LOOP; END $$")
                                     .formatted(table, table + 49));
                 }
                 // Four such rows fill a page.

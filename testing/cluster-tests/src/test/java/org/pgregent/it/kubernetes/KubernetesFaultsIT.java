@@ -139,8 +139,8 @@ class KubernetesFaultsIT {
         String identities = "kubectl get endpoints pg pg-config pg-sync -o jsonpath={..metadata.uid}";
         String before = node.run(identities);
         node.control("stop controllers");
-        node.run(
-                "kubectl create -f - <<<'{\"apiVersion\": \"v1\", \"kind\": \"Endpoints\", \"metadata\": {\"name\": \"stray\"}}'");
+        node.run("kubectl create -f - <<<'{\"apiVersion\": \"v1\", \"kind\":"
+                + " \"Endpoints\", \"metadata\": {\"name\": \"stray\"}}'");
         node.control("start controllers");
         node.run("kubectl wait --for=delete endpoints/stray --timeout=5m");
         load.verify();

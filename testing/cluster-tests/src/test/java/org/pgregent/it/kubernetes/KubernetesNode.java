@@ -51,8 +51,8 @@ public final class KubernetesNode implements AutoCloseable {
                 .start();
         String line = script.inputReader(StandardCharsets.UTF_8).readLine();
         if (line == null && script.waitFor() == CANNOT_RUN_HERE) {
-            System.out.println(
-                    "NOT TESTED: pods in Kubernetes, which need root and micromamba; bin/dev/test-kubernetes reports what is missing");
+            System.out.println("NOT TESTED: pods in Kubernetes, which need root and micromamba;"
+                    + " bin/dev/test-kubernetes reports what is missing");
             abort("no Kubernetes");
         }
         assertThat(line).as("the answer of bin/dev/test-kubernetes").startsWith("ready ");
@@ -119,8 +119,8 @@ public final class KubernetesNode implements AutoCloseable {
     }
 
     String logs() throws IOException, InterruptedException {
-        return run(
-                "set +e; kubectl get pods -o wide -L role; kubectl logs -l application=pgregent --prefix --tail=40; tail kubelet.log");
+        return run("set +e; kubectl get pods -o wide -L role;"
+                + " kubectl logs -l application=pgregent --prefix --tail=40; tail kubelet.log");
     }
 
     @Override

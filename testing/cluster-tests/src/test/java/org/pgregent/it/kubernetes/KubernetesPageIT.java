@@ -40,8 +40,8 @@ class KubernetesPageIT {
         assertThat(Pods.of(node, "pg")).as("the password after a second apply").isEqualTo(pods);
 
         DocSection.BACKUP.runOn(node);
-        node.run(
-                "kubectl exec -i pg-0 -- sh -ec 'mkdir /tmp/base; tar -xC /tmp/base; pg_verifybackup /tmp/base' <base.tar");
+        node.run("kubectl exec -i pg-0 -- sh -ec 'mkdir /tmp/base;"
+                + " tar -xC /tmp/base; pg_verifybackup /tmp/base' <base.tar");
         assertThat(node.run("kubectl exec " + pods.primary() + " -- psql restored -Atc 'table notes'"))
                 .isEqualTo("hello");
 
@@ -134,8 +134,8 @@ class KubernetesPageIT {
     }
 
     /**
-     * The programs find their libraries at the path where they were installed. Both versions come from one source, because
-     * pg_upgrade can fail if the former has a more recent minor release, as the image's security updates do.
+     * The programs find their libraries at the path where they were installed. Both versions come from one source,
+     * because pg_upgrade can fail if the former has a more recent minor release, as the image's security updates do.
      */
     private void mountProgramsAndRepository() throws Exception {
         node.run("""

@@ -25,9 +25,9 @@ public record Pods(KubernetesNode node, String scope, String password) {
 
     /** Returns the IP addresses by pod name, omitting pods that have no address. */
     public Map<String, String> addresses() throws IOException, InterruptedException {
-        return node.run(
-                        "kubectl get pods -l cluster-name=" + scope
-                                + " -o jsonpath='{range .items[?(@.status.podIP)]}{.metadata.name} {.status.podIP}{\"\\n\"}{end}'")
+        return node.run("kubectl get pods -l cluster-name=" + scope
+                        + " -o jsonpath='{range .items[?(@.status.podIP)]}{.metadata.name}"
+                        + " {.status.podIP}{\"\\n\"}{end}'")
                 .lines()
                 .map(line -> line.split(" ", 2))
                 .collect(Collectors.toMap(fields -> fields[0], fields -> fields[1]));

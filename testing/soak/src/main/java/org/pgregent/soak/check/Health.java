@@ -8,7 +8,10 @@ public record Health(State state, String summary, List<Problem> problems) {
 
     private static final Pattern COMMAND = Pattern.compile("'(?:sudo )?((?:regent|regentctl|systemctl) [^']+)'");
 
-    /** These would give up data, a guarantee or a machine. No fault of a soak is permanent, so none of them may be necessary. */
+    /**
+     * These would give up data, a guarantee or a machine. No fault of a soak is permanent, so none of them may be
+     * necessary.
+     */
     private static final Pattern DESTRUCTIVE =
             Pattern.compile("failover|recover|remove|invite|disable|edit-config|--finish");
 

@@ -54,8 +54,8 @@ public final class Ledger {
     /**
      * Records that the operator has put the cluster back to an earlier point. This is the only excuse for a lost row.
      *
-     * @param onNewData recognizes the commits that were made since. No clock can tell when the data was exchanged, so the
-     *     caller may set a marker in the old data beforehand, which the new data lacks
+     * @param onNewData recognizes the commits that were made since. No clock can tell when the data was exchanged, so
+     *     the caller may set a marker in the old data beforehand, which the new data lacks
      */
     public synchronized void branch(History.Cut origin, Predicate<Commit> onNewData) {
         History next = new History(Optional.of(origin));

@@ -10,8 +10,8 @@ public final class OnePrimary {
     private OnePrimary() {}
 
     /**
-     * PostgreSQL cannot become a standby without a restart, so a server was a primary from its first acknowledgement until
-     * its last acknowledged insert was sent.
+     * PostgreSQL cannot become a standby without a restart, so a server was a primary from its first acknowledgement
+     * until its last acknowledged insert was sent.
      *
      * @param thaws the moments after a frozen machine has resumed, for which docs/safety.md makes an exception
      */

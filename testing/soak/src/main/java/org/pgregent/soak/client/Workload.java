@@ -103,8 +103,8 @@ public final class Workload implements AutoCloseable {
     }
 
     /**
-     * Starts a client with the node's name, and a probe. The probe's commits wait for no standby, so they may be lost, but
-     * they reveal a former primary that is cut off and still running.
+     * Starts a client with the node's name, and a probe. The probe's commits wait for no standby, so they may be lost,
+     * but they reveal a former primary that is cut off and still running.
      */
     public void startWritersOf(String node, String address) {
         String url = url(address, 5432);
@@ -158,7 +158,10 @@ public final class Workload implements AutoCloseable {
         throw new Violation("There has been no commit of " + whose + " since " + began);
     }
 
-    /** Marks the present data, and returns a test for the commits that are made after it was replaced with an earlier copy. */
+    /**
+     * Marks the present data, and returns a test for the commits that are made after it was replaced with an earlier
+     * copy.
+     */
     public Predicate<Commit> markData() throws SQLException, InterruptedException {
         int marker = lastMarker.incrementAndGet();
         try (Connection connection = connect(url(awaitCommit().server().address(), 5432) + PATIENTLY);

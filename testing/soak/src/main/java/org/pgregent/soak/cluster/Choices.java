@@ -16,7 +16,9 @@ public final class Choices {
         return candidates.get(between(0, candidates.size() - 1));
     }
 
-    /** Both limits are included. Scaling a fraction keeps the choice similar if a repetition has slightly other limits. */
+    /**
+     * Both limits are included. Scaling a fraction keeps the choice similar if a repetition has slightly other limits.
+     */
     public int between(int least, int most) {
         return least + (int) (random.nextDouble() * (most - least + 1));
     }

@@ -70,7 +70,10 @@ public final class Cluster {
         return printedUrl.replace("/postgres?", "/" + Workload.NAME + "?");
     }
 
-    /** Runs a command on each joiner with the token that the inviter prints. Returns when all have succeeded, or one has failed. */
+    /**
+     * Runs a command on each joiner with the token that the inviter prints. Returns when all have succeeded, or one has
+     * failed.
+     */
     public void runWithToken(Command inviter, List<Machine> joiners, String command, String answers)
             throws IOException, InterruptedException {
         String token = inviter.printed(TOKEN);

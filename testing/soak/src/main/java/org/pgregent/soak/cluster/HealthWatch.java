@@ -83,7 +83,9 @@ public final class HealthWatch {
         return health;
     }
 
-    /** Waits until all agents report a healthy cluster, and runs the commands that they advise for a problem that lasts. */
+    /**
+     * Waits until all agents report a healthy cluster, and runs the commands that they advise for a problem that lasts.
+     */
     public void awaitHealthy() throws IOException, InterruptedException, ExecutionException {
         if (polling.isDone()) {
             polling.get();

@@ -10,7 +10,9 @@ import org.pgregent.soak.cluster.Choices;
 import org.pgregent.soak.cluster.Cluster;
 import org.pgregent.soak.machine.Machine;
 
-/** The faults. Each one strikes, lasts for some time, and is repaired, so that all machines run afterwards as before. */
+/**
+ * The faults. Each one strikes, lasts for some time, and is repaired, so that all machines run afterwards as before.
+ */
 public enum Fault {
     LOSE {
         @Override

@@ -14,7 +14,9 @@ record Disk(Path mountPoint) {
                 """);
     }
 
-    /** Discards all writes that have not been synchronized, as a power failure does. xfs_io can do that for ext4 too. */
+    /**
+     * Discards all writes that have not been synchronized, as a power failure does. xfs_io can do that for ext4 too.
+     */
     void losePower() throws IOException, InterruptedException {
         run("""
                 (cd "$1"; mountpoint -q .; xfs_io -x -c shutdown .)

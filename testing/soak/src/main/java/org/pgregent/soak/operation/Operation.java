@@ -9,8 +9,8 @@ import org.pgregent.soak.machine.CommandFailed;
 import org.pgregent.soak.machine.Machine;
 
 /**
- * One job of a DBA. An instance serves one step, and its methods are called in the order of their declaration. A fault strikes
- * only during {@link #run}.
+ * One job of a DBA. An instance serves one step, and its methods are called in the order of their declaration. A fault
+ * strikes only during {@link #run}.
  */
 public abstract class Operation {
     private static final Duration REPETITION_DELAY = Duration.ofSeconds(15);
@@ -39,7 +39,9 @@ public abstract class Operation {
     /** Runs the commands, and throws {@link CommandFailed} if one fails. */
     public abstract void run() throws Exception;
 
-    /** Called if a command has failed, when the fault is repaired. Does what the manual requires after an interruption. */
+    /**
+     * Called if a command has failed, when the fault is repaired. Does what the manual requires after an interruption.
+     */
     public void resume() throws Exception {}
 
     /** Does whatever else the cluster needs to become healthy. */
@@ -48,7 +50,9 @@ public abstract class Operation {
     /** Checks the effect, and cleans up. The cluster is healthy by then. */
     public void verify(boolean succeeded) throws Exception {}
 
-    /** Repeats the commands until they succeed. They may refuse while the cluster is still recovering from the fault. */
+    /**
+     * Repeats the commands until they succeed. They may refuse while the cluster is still recovering from the fault.
+     */
     void repeat() throws Exception {
         repeatUntil(() -> false);
     }

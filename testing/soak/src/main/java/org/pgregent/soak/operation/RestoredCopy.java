@@ -19,7 +19,9 @@ import org.pgregent.soak.machine.Command;
 import org.pgregent.soak.machine.CommandFailed;
 import org.pgregent.soak.machine.Machine;
 
-/** Restores a copy to a random time that {@code backup list} offers, or to the end of the archive, and checks its rows. */
+/**
+ * Restores a copy to a random time that {@code backup list} offers, or to the end of the archive, and checks its rows.
+ */
 final class RestoredCopy {
     private static final Pattern RANGE = Pattern.compile("Restorable from (\\S+) to (\\S+) on timeline");
 
