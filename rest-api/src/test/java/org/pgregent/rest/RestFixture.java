@@ -46,7 +46,8 @@ public final class RestFixture {
     final MemoryDcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
     final AtomicInteger wakes = new AtomicInteger();
     final SystemClock clock = new SystemClock();
-    final Handlers handlers = new Handlers();
+    Handlers handlers = new Handlers();
+    NodeName name = new NodeName("n0");
     final StatusBoard board = new StatusBoard();
     PostgresView postgres = Statuses.primary().postgres();
 
@@ -108,7 +109,7 @@ public final class RestFixture {
     RestApi api(RestConfig config, Dcs writeDcs) {
         LocalNode local = new LocalNode(
                 "bench",
-                new NodeName("n0"),
+                name,
                 layout.base(),
                 "postgres://127.0.0.1:5432/postgres",
                 Optional.empty(),

@@ -121,7 +121,7 @@ public final class CtlFixture implements MemberApi {
     public Answer send(String method, String url, Optional<Map<String, Object>> body, Duration timeout)
             throws IOException {
         String endpoint = url.replaceFirst("http://[^:/]*:", "").replaceFirst("/", " " + method + " /");
-        String path = method + " " + url.replaceFirst("http://[^/]*", "");
+        String path = method + " " + url.replaceAll("http://[^/]*|\\?id=.*", "");
         requests.add((endpoint + " " + body.map(Json::spaced).orElse("")).strip());
         if (!(answers.get(path) instanceof List<?> answer)) {
             return new Answer(404, "");
