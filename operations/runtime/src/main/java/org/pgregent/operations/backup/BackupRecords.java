@@ -122,7 +122,23 @@ public final class BackupRecords {
         return openGap(values).isPresent();
     }
 
-    /** Returns empty if a drill has passed since. */
+    /**
+     * An immutable copy of the records on which the {@link BackupSchedule} depends.
+     *
+     * @param hasGap whether the archive has a gap that no backup has followed
+     * @param suspectedSince see {@link BackupRecords#suspectedSince}
+     */
+    record Snapshot(
+            boolean hasGap,
+            Optional<Instant> suspectedSince,
+            Optional<Instant> drillPassed,
+            Optional<Instant> drillFailed) {}
+
+    Snapshot snapshot() {
+        return new Snapshot(hasGap(), suspectedSince(), time(DRILL_PASSED), time(DRILL_FAILED));
+    }
+
+    /** Returns the time of {@link #SUSPECTED}, or empty if a drill has passed since. */
     Optional<Instant> suspectedSince() {
         return get(SUSPECTED) >= get(DRILL_PASSED) ? time(SUSPECTED) : Optional.empty();
     }

@@ -5,16 +5,51 @@ import java.time.Instant;
 import java.util.Optional;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 
-/** Says what is due, given the backups from which a recovery reaches the present. It does no I/O. */
-record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now) {
-    /** A copy cannot replay the creation of a tablespace, so that needs a new backup, as a gap in the archive does. */
-    boolean isBackupDue(Instant tablespacesChanged) {
+/**
+ * Decides whether a backup or a drill is due. It is a pure function of its arguments.
+ *
+ * @param current the backups from which a recovery reaches the present
+ */
+record BackupSchedule(BackupCatalog current, BackupRecords.Snapshot records, Instant now) {
+    enum Task {
+        BACKUP,
+        DRILL,
+        NOTHING
+    }
+
+    /**
+     * What the schedule needs to know about the local node.
+     *
+     * @param waitsToRetry whether the last backup has failed, and it is too early for another attempt
+     * @param drillDays the interval between drills, or zero if drills are disabled
+     */
+    record Node(
+            boolean takesBackups, boolean waitsToRetry, Instant tablespacesChanged, boolean runsDrills, int drillDays) {
+        Node withoutBackups() {
+            return new Node(false, waitsToRetry, tablespacesChanged, runsDrills, drillDays);
+        }
+    }
+
+    /** Returns the task that the node should start now. A backup takes precedence over a drill. */
+    Task nextTask(Node node) {
+        boolean mayBackUp = node.takesBackups() && !node.waitsToRetry();
+        if (mayBackUp && isBackupDue(node.tablespacesChanged())) {
+            return Task.BACKUP;
+        }
+        if (node.runsDrills() && isDrillDue(node.drillDays())) {
+            return Task.DRILL;
+        }
+        return Task.NOTHING;
+    }
+
+    private boolean isBackupDue(Instant tablespacesChanged) {
         Optional<Instant> last = current.latest().map(Backup::start);
-        return needsNewChain()
-                || isOlder(last, 1)
-                || last.filter(start ->
-                                start.plusSeconds(1).isBefore(tablespacesChanged) && tablespacesChanged.isBefore(now))
-                        .isPresent();
+        if (needsNewChain() || isOlder(last, 1)) {
+            return true;
+        }
+        // A restored copy cannot replay CREATE TABLESPACE, so a new tablespace needs a new backup.
+        boolean changedSinceBackup = last.orElseThrow().plusSeconds(1).isBefore(tablespacesChanged);
+        return changedSinceBackup && tablespacesChanged.isBefore(now);
     }
 
     boolean isFullDue() {
@@ -22,31 +57,33 @@ record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now)
     }
 
     /**
-     * A differential backup would inherit the damage. One full backup is enough: if drills still fail, it was not the
-     * cause.
+     * A gap in the archive or a suspected backup requires a full backup, because a differential backup would inherit
+     * the damage. One full backup is enough: if drills still fail, the backup was not the cause.
      */
     private boolean needsNewChain() {
-        return records.hasGap()
-                || records.suspectedSince().filter(time -> !hasFullAfter(time)).isPresent();
+        if (records.hasGap()) {
+            return true;
+        }
+        Optional<Instant> suspected = records.suspectedSince();
+        return suspected.isPresent() && !hasFullAfter(suspected.get());
     }
 
     /** A failed drill is repeated after the next full backup, or after a day. */
-    boolean isDrillDue(int days) {
+    private boolean isDrillDue(int days) {
         if (days == 0 || current.latest().isEmpty()) {
             return false;
         }
-        if (records.get(BackupRecords.DRILL_FAILED) <= records.get(BackupRecords.DRILL_PASSED)) {
-            return isOlder(records.time(BackupRecords.DRILL_PASSED), days);
+        Instant failed = records.drillFailed().orElse(Instant.EPOCH);
+        boolean lastDrillFailed = failed.isAfter(records.drillPassed().orElse(Instant.EPOCH));
+        if (lastDrillFailed) {
+            return isOlder(records.drillFailed(), 1) || hasFullAfter(failed);
         }
-        Optional<Instant> failed = records.time(BackupRecords.DRILL_FAILED);
-        return isOlder(failed, 1) || hasFullAfter(failed.orElseThrow());
+        return isOlder(records.drillPassed(), days);
     }
 
     private boolean hasFullAfter(Instant time) {
-        return current.keeping(Backup::full)
-                .latest()
-                .filter(full -> full.stop().isAfter(time))
-                .isPresent();
+        Optional<Backup> full = current.keeping(Backup::full).latest();
+        return full.isPresent() && full.get().stop().isAfter(time);
     }
 
     private Optional<Instant> lastFull() {
@@ -55,7 +92,6 @@ record BackupSchedule(BackupCatalog current, BackupRecords records, Instant now)
 
     /** Also true if the event has never happened. */
     private boolean isOlder(Optional<Instant> time, int days) {
-        return time.filter(then -> then.plus(Duration.ofDays(days)).isAfter(now))
-                .isEmpty();
+        return time.isEmpty() || !time.get().plus(Duration.ofDays(days)).isAfter(now);
     }
 }

@@ -29,12 +29,16 @@ import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.admin.protocol.PeerEndpoints.RepositoryRef;
 import org.pgregent.admin.protocol.PeerEndpoints.RestorePoint;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DynamicConfig;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.SystemId;
+import org.pgregent.core.model.Versioned;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
+import org.pgregent.operations.backup.BackupSchedule.Task;
 import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.operations.dispatch.OperationBody;
 import org.pgregent.operations.dispatch.OperationRegistry;
@@ -81,7 +85,7 @@ public final class Backups implements AutoCloseable {
     private volatile Optional<String> listingError = Optional.empty();
     private volatile RepositoryDefects defects = RepositoryDefects.NONE;
     private volatile String lastWarning = "";
-    private List<Object> scheduledFor = List.of();
+    private Optional<Situation> scheduledFor = Optional.empty();
     private Deadline nextListing = Deadline.in(Duration.ZERO);
     private Deadline nextBackup = Deadline.in(Duration.ZERO);
 
@@ -103,6 +107,17 @@ public final class Backups implements AutoCloseable {
                 this::cluster,
                 () -> seen.flatMap(Observation::backup));
     }
+
+    /** When any of these values changes, the schedule is checked without waiting for the listing interval. */
+    private record Situation(
+            Instant tablespacesChanged,
+            Optional<BackupSettings> settings,
+            boolean isPrimary,
+            long gapAt,
+            long suspectedAt,
+            long backupAt,
+            Optional<Versioned<DynamicConfig>> config,
+            Optional<Generation> generation) {}
 
     private interface Step {
         void run(Observation now) throws AdminException, PostgresException, IOException, InterruptedException;
@@ -217,7 +232,7 @@ public final class Backups implements AutoCloseable {
 
         Instant tablespaces = Instant.ofEpochMilli(
                 files.config().dataDir().resolve("pg_tblspc").toFile().lastModified());
-        List<Object> situation = List.of(
+        Situation situation = new Situation(
                 tablespaces,
                 now.backup(),
                 now.isPrimary(),
@@ -226,28 +241,47 @@ public final class Backups implements AutoCloseable {
                 records.get(BackupRecords.BACKUP),
                 now.cluster().config(),
                 now.cluster().generation());
-        if (situation.equals(scheduledFor) && !nextListing.hasPassed()) {
+        if (scheduledFor.equals(Optional.of(situation)) && !nextListing.hasPassed()) {
             return;
         }
-        scheduledFor = situation;
+        scheduledFor = Optional.of(situation);
         nextListing = Deadline.in(TIMEOUT);
         BackupCatalog current = list(repository).currentIn(now.cluster());
-        BackupSchedule due = new BackupSchedule(current, records, Instant.now());
+        BackupSchedule schedule = new BackupSchedule(current, records.snapshot(), Instant.now());
         nextListing = Deadline.in(LISTING_INTERVAL);
 
-        if (now.isPrimary()
-                && (backupFailure().isEmpty() || nextBackup.hasPassed())
-                && due.isBackupDue(tablespaces)
-                && !query("SHOW archive_mode").equals("off")) {
-            nextBackup = Deadline.in(RETRY_INTERVAL);
-            startBackup(new BackupRequest(false), Origin.AGENT);
-        } else if (now.runsDrills()
-                && due.isDrillDue(repository.settings().drillDays())
-                && restores.hasRoomForDrill(current.latest().orElseThrow())) {
-            restores.startDrill(repository, Origin.AGENT);
-        }
+        boolean waitsToRetry = now.isPrimary() && backupFailure().isPresent() && !nextBackup.hasPassed();
+        BackupSchedule.Node node = new BackupSchedule.Node(
+                now.isPrimary(),
+                waitsToRetry,
+                tablespaces,
+                now.runsDrills(),
+                repository.settings().drillDays());
+        startNextTask(schedule, node, repository);
         if (now.isPrimary() && !defects.takenOver()) {
             writer.saveConfiguration(repository, current, now.cluster());
+        }
+    }
+
+    /** Checks archive_mode and the free disk space only when the task that depends on them is due. */
+    private void startNextTask(BackupSchedule schedule, BackupSchedule.Node node, Repository repository)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        Task task = schedule.nextTask(node);
+        if (task == Task.BACKUP && query("SHOW archive_mode").equals("off")) {
+            // No backup is possible, but a drill may still be due.
+            task = schedule.nextTask(node.withoutBackups());
+        }
+        switch (task) {
+            case BACKUP -> {
+                nextBackup = Deadline.in(RETRY_INTERVAL);
+                startBackup(new BackupRequest(false), Origin.AGENT);
+            }
+            case DRILL -> {
+                if (restores.hasRoomForDrill(schedule.current().latest().orElseThrow())) {
+                    restores.startDrill(repository, Origin.AGENT);
+                }
+            }
+            case NOTHING -> {}
         }
     }
 
@@ -312,8 +346,8 @@ public final class Backups implements AutoCloseable {
         // pgBackRest refuses to work until the first checkpoint after a promotion has ended.
         sql.checkpoint(Deadline.in(RETRY_INTERVAL));
         BackupCatalog catalog = list(repository);
-        boolean full =
-                requestedFull || new BackupSchedule(catalog.currentIn(cluster()), records, Instant.now()).isFullDue();
+        BackupSchedule schedule = new BackupSchedule(catalog.currentIn(cluster()), records.snapshot(), Instant.now());
+        boolean full = requestedFull || schedule.isFullDue();
         writer.backUp(repository, catalog, full, progress);
         return BackupWriter.describe(list(repository).requireLatest());
     }
