@@ -5,7 +5,10 @@ import java.nio.charset.StandardCharsets;
 import java.util.Base64;
 import java.util.Optional;
 
-/** What pgregent notes on a backup. pgBackRest stores it with the list of backups, encrypted if the repository is. */
+/**
+ * Metadata that pgregent attaches to a backup. pgBackRest stores it with the list of backups, which is encrypted if the
+ * repository is.
+ */
 enum Annotation {
     /** The cluster that may write to the repository. The latest backup with this note decides. */
     OWNER("pgregent-owner"),

@@ -5,6 +5,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.core.model.Lsn;
@@ -27,7 +28,7 @@ public final class ArchiveCatchUp {
     /** The exit code of archive-get for a file that the archive does not have. */
     private static final int NOT_ARCHIVED = 1;
 
-    /** A former primary must replay the files as a standby. The marks keep them from being archived again. */
+    /** A former primary must replay the files as a standby. The .done files keep them from being archived again. */
     private static final String INSTALL = """
             umask 077
             data=$1 staging=$2
@@ -92,12 +93,10 @@ public final class ArchiveCatchUp {
 
     private ArchiveIndex readIndex(List<String> omissions) throws PostgresException, InterruptedException {
         PgBackRest checked = (timeout, onLine, arguments) -> Repository.checked(pgBackRest(timeout, onLine, arguments));
-        BackupCatalog current =
-                BackupCatalog.parse(checked.run(FILE_TIMEOUT, line -> {}, BackupCatalog.ARGUMENTS)
-                                .lines())
-                        .stream()
-                        .findFirst()
-                        .orElseThrow(() -> new PostgresException("the repository does not have this cluster"));
+        Commands.Result info = checked.run(FILE_TIMEOUT, line -> {}, BackupCatalog.ARGUMENTS);
+        BackupCatalog current = BackupCatalog.parse(info.lines()).stream()
+                .findFirst()
+                .orElseThrow(() -> new PostgresException("the repository does not have this cluster"));
         ControlData.Listing control = wal.control();
         String system = control.control().systemId().value();
         BackupCatalog database = current.databases()
@@ -134,14 +133,23 @@ public final class ArchiveCatchUp {
             }
             files.add(name);
         }
+        downloadPartialSegment(continuation, names).ifPresent(files::add);
+    }
+
+    /** Stages the partial segment that follows the complete segments, and returns its name if it is usable. */
+    private Optional<String> downloadPartialSegment(ArchiveContinuation continuation, List<String> names)
+            throws PostgresException, InterruptedException {
+        WalSegments segments = continuation.archive().segments();
         // A new primary archives the end of the former timeline at once, but its own first segment up to a minute
         // later.
         Timeline last =
                 names.isEmpty() ? continuation.own().timeline() : WalSegments.timelineOf(names.get(names.size() - 1));
         String partial = segments.name(last, segments.numberOf(continuation.end()) + names.size());
-        if (get(partial + ".partial", partial) && (!names.isEmpty() || beginsWithOwnWal(partial, continuation))) {
-            files.add(partial);
+        if (!get(partial + ".partial", partial)) {
+            return Optional.empty();
         }
+        boolean continuesOwnWal = !names.isEmpty() || beginsWithOwnWal(partial, continuation);
+        return continuesOwnWal ? Optional.of(partial) : Optional.empty();
     }
 
     /** Two servers may have written different WAL under the same timeline number. */

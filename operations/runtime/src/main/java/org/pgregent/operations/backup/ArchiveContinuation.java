@@ -10,7 +10,7 @@ import org.pgregent.operations.backup.ArchiveIndex.HistoryFile;
 import org.pgregent.operations.backup.ArchiveIndex.Run;
 
 /**
- * Decides which archived WAL continues that of a node. It does no I/O.
+ * Decides which archived WAL continues a node's own WAL. It does no I/O.
  *
  * @param end the end of the node's last complete record
  */
@@ -65,11 +65,13 @@ record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
         List<Run> runs = new ArrayList<>();
         for (Timeline timeline : archive.timelines()) {
             Run last = archive.lastRun(timeline);
-            boolean isCovered = timeline.equals(reached.timeline())
-                    ? last.last() <= archive.segments().lastBefore(reachedEnd)
-                    : last.last()
-                            < archive.segments()
-                                    .numberOf(reached.endOf(timeline).orElse(Lsn.ZERO));
+            boolean isCovered;
+            if (timeline.equals(reached.timeline())) {
+                isCovered = last.last() <= archive.segments().lastBefore(reachedEnd);
+            } else {
+                Lsn switchPoint = reached.endOf(timeline).orElse(Lsn.ZERO);
+                isCovered = last.last() < archive.segments().numberOf(switchPoint);
+            }
             // The cluster had abandoned the rest of earlier timelines before it lost its machines.
             if (!isCovered && !timeline.isBefore(own.timeline())) {
                 runs.add(last);

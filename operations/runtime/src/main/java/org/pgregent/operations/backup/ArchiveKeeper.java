@@ -10,7 +10,6 @@ import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.model.Lsn;
@@ -57,7 +56,10 @@ final class ArchiveKeeper implements AutoCloseable {
     private volatile Optional<Connection> session = Optional.empty();
     private volatile Optional<ArchivingServer> lastReport = Optional.empty();
     private Deadline nextLogin = Deadline.in(Duration.ZERO);
-    private List<Object> lastSeen = List.of();
+    private Optional<ServerState> lastSeen = Optional.empty();
+
+    /** This changes when PostgreSQL is restarted or gets another configuration. */
+    private record ServerState(Optional<String> postmasterId, Optional<String> configuration) {}
 
     ArchiveKeeper(Supplier<PgConfig> config, LocalSql sql, Connections connections, BackupRecords records) {
         this.config = config;
@@ -77,7 +79,10 @@ final class ArchiveKeeper implements AutoCloseable {
         return late.isComplete();
     }
 
-    /** Archives what PostgreSQL does not. This waits for the repository, so it needs another thread than the check. */
+    /**
+     * Archives the files that PostgreSQL's archiver skips. This method waits for the repository, so it must not share a
+     * thread with {@link #check}.
+     */
     void archiveLate(Observation seen) throws IOException, InterruptedException, PostgresException {
         Optional<ArchivingServer> report = lastReport;
         if (report.isEmpty() || seen.postgres().probe() != PostgresView.Probe.ANSWERED) {
@@ -105,53 +110,62 @@ final class ArchiveKeeper implements AutoCloseable {
         WalSpool spool = new WalSpool(config.get());
         spool.protectDisk(spool.disk());
         // A server that does not archive needs no session, and is asked again when its configuration has changed.
-        List<Object> now =
-                List.of(seen.postgres().postmasterId(), seen.postgres().configuration());
-        boolean changed = !now.equals(lastSeen);
-        if (seen.postgres().probe() != PostgresView.Probe.ANSWERED
-                || session.isEmpty() && !changed && !nextLogin.hasPassed()) {
+        ServerState now =
+                new ServerState(seen.postgres().postmasterId(), seen.postgres().configuration());
+        boolean changed = !lastSeen.equals(Optional.of(now));
+        boolean isCheckDue = session.isPresent() || changed || nextLogin.hasPassed();
+        if (seen.postgres().probe() != PostgresView.Probe.ANSWERED || !isCheckDue) {
             return;
         }
-        lastSeen = now;
+        lastSeen = Optional.of(now);
         nextLogin = Deadline.in(Duration.ZERO);
         try {
             ArchivingServer server = server();
             lastReport = Optional.of(server);
-            if (!isKept(server, seen)) {
-                if (records.get(BackupRecords.ARCHIVED) > 0
-                        && seen.isPrimary()
-                        && server.archiveCommand().equals(BackupSettings.NO_ARCHIVE)) {
-                    records.raise(BackupRecords.GAP, Instant.now());
-                }
-                records.set(BackupRecords.ARCHIVED, 0);
-                late.reset();
-                // The reload may not have taken effect yet.
-                if (!changed) {
-                    nextLogin = Deadline.in(UNUSED_INTERVAL);
-                    close();
-                }
-                return;
-            }
-            if (server.standby()) {
-                late.reset();
-                seen.cluster()
-                        .leaderMember()
-                        .filter(MemberView::reportsPrimary)
-                        .ifPresent(leader -> records.set(
-                                BackupRecords.ARCHIVED,
-                                BackupRecords.of(leader, BackupRecords.ARCHIVED).orElse(0L)));
-            }
-            retain(server);
-            if (!server.standby() && server.usesOwnRepository(seen, config.get())) {
-                overflow.protectDisk(server, WhenDiskFull.of(seen.settings().dynamic()), DiskSpace.of(wal()));
-            }
-            // A backup that fails leaves a history file too, so for our own backups only the repository counts.
-            if (isOpenPrimary(server, seen) && seen.backup().isEmpty()) {
-                noteBackups();
+            if (isKept(server, seen)) {
+                keepWal(server, seen);
+            } else {
+                stopKeepingWal(server, seen, changed);
             }
         } catch (SQLException e) {
             LOG.debug("Cannot retain WAL for the archive; retrying", e);
             lastReport = Optional.empty();
+            close();
+        }
+    }
+
+    private void keepWal(ArchivingServer server, Observation seen)
+            throws SQLException, IOException, InterruptedException, PostgresException {
+        if (server.standby()) {
+            late.reset();
+            seen.cluster()
+                    .leaderMember()
+                    .filter(MemberView::reportsPrimary)
+                    .ifPresent(leader -> records.set(
+                            BackupRecords.ARCHIVED,
+                            BackupRecords.of(leader, BackupRecords.ARCHIVED).orElse(0L)));
+        }
+        retain(server);
+        if (!server.standby() && server.usesOwnRepository(seen, config.get())) {
+            overflow.protectDisk(server, WhenDiskFull.of(seen.settings().dynamic()), DiskSpace.of(wal()));
+        }
+        // A backup that fails leaves a history file too, so for our own backups only the repository counts.
+        if (isOpenPrimary(server, seen) && seen.backup().isEmpty()) {
+            noteBackups();
+        }
+    }
+
+    private void stopKeepingWal(ArchivingServer server, Observation seen, boolean serverHasChanged) {
+        if (records.get(BackupRecords.ARCHIVED) > 0
+                && seen.isPrimary()
+                && server.archiveCommand().equals(BackupSettings.NO_ARCHIVE)) {
+            records.raise(BackupRecords.GAP, Instant.now());
+        }
+        records.set(BackupRecords.ARCHIVED, 0);
+        late.reset();
+        // The reload may not have taken effect yet.
+        if (!serverHasChanged) {
+            nextLogin = Deadline.in(UNUSED_INTERVAL);
             close();
         }
     }
@@ -181,19 +195,20 @@ final class ArchiveKeeper implements AutoCloseable {
     }
 
     /**
-     * Every tool leaves a backup history file. One with pg_basebackup's default label is taken for the clone of a
-     * standby.
+     * Records the backups of other tools, which all leave a backup history file. A file with pg_basebackup's default
+     * label is assumed to come from cloning a standby, and is ignored.
      */
     private void noteBackups() throws IOException {
-        if (records.hasGap()) {
-            try (DirectoryStream<Path> files = Files.newDirectoryStream(wal(), "*.backup")) {
-                for (Path file : files) {
-                    if (!Files.readString(file, StandardCharsets.ISO_8859_1)
-                            .contains("LABEL: pg_basebackup base backup")) {
-                        records.raise(
-                                BackupRecords.BACKUP,
-                                Files.getLastModifiedTime(file).toInstant());
-                    }
+        if (!records.hasGap()) {
+            return;
+        }
+        try (DirectoryStream<Path> files = Files.newDirectoryStream(wal(), "*.backup")) {
+            for (Path file : files) {
+                String history = Files.readString(file, StandardCharsets.ISO_8859_1);
+                if (!history.contains("LABEL: pg_basebackup base backup")) {
+                    records.raise(
+                            BackupRecords.BACKUP,
+                            Files.getLastModifiedTime(file).toInstant());
                 }
             }
         }

@@ -32,7 +32,8 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
         if (choice == WhenDiskFull.STOP || !discard(server, disk)) {
             return;
         }
-        // A hanging command has its file open. Once that is recycled, it would archive newer WAL under the old name.
+        // A hanging archive_command still has its segment open. After PostgreSQL has recycled the segment, the command
+        // would archive newer WAL under the old name.
         ServerProcesses.pidInFile(server.wal().path().getParent())
                 .ifPresent(postmaster -> AuxiliaryProcess.find(postmaster, AuxiliaryProcess.Kind.ARCHIVER)
                         .ifPresent(AuxiliaryProcess::killCommand));

@@ -23,7 +23,7 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
 
     private static final String LAST_TRANSACTION = "LOG:  last completed transaction was at log time ";
 
-    /** These make that line the same on every machine, whatever ALTER SYSTEM had set. */
+    /** These options give {@link #LAST_TRANSACTION} the same format everywhere, whatever ALTER SYSTEM has set. */
     private static final List<String> LOG_FORMAT = List.of(
             "--lc_messages=C",
             "--log_line_prefix=",

@@ -9,7 +9,7 @@ import java.util.Optional;
 import org.pgregent.pg.config.PgConfig;
 
 /**
- * What the local server reports about its WAL and its archive.
+ * The local server's WAL positions and archive settings.
  *
  * @param archives whether it uses archive_command as a primary, and only then
  * @param end the position up to which it has written or replayed WAL

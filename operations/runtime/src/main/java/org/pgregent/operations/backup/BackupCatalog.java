@@ -14,6 +14,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.pgregent.admin.model.RestoreTarget;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.port.PostgresException;
@@ -146,9 +147,8 @@ public record BackupCatalog(
 
     /** A timeline that the cluster has never had belongs to a copy of it. */
     private static boolean isForeign(Backup backup, ClusterView cluster) {
-        return highestTimelineOf(cluster)
-                .filter(own -> own.isBefore(backup.timeline()))
-                .isPresent();
+        Optional<Timeline> highest = highestTimelineOf(cluster);
+        return highest.isPresent() && highest.get().isBefore(backup.timeline());
     }
 
     BackupCatalog foreignTo(ClusterView cluster) {
@@ -173,10 +173,14 @@ public record BackupCatalog(
     }
 
     private boolean precedes(Backup backup, ClusterView cluster) {
-        return cluster.generation()
-                .filter(now -> !now.system().value().equals(system)
-                        || backup.timeline().isBefore(now.start().timeline()))
-                .isPresent();
+        Optional<Generation> generation = cluster.generation();
+        return generation.isPresent() && precedes(backup, generation.get());
+    }
+
+    /** Whether the backup was taken before the restore or upgrade that began this generation. */
+    boolean precedes(Backup backup, Generation generation) {
+        boolean isSameDatabase = generation.system().value().equals(system);
+        return !isSameDatabase || backup.timeline().isBefore(generation.start().timeline());
     }
 
     public BackupCatalog keeping(Predicate<Backup> wanted) {
@@ -191,29 +195,31 @@ public record BackupCatalog(
     }
 
     /**
-     * Returns the database that has the requested backup or time. Only {@code --accept-gap} makes an earlier one the
-     * latest.
+     * Returns the database that has the requested backup or time. A request without a time needs {@code --accept-gap}
+     * to use a database from before the last change of the major version.
      */
     BackupCatalog databaseFor(RestoreTarget request) throws PostgresException {
         boolean namesBackup = request.time().isPresent() || request.backup().isPresent();
-        BackupCatalog found = namesBackup
-                ? databases()
-                        .filter(each -> each.backups.stream().anyMatch(backup -> backup.suits(request)))
-                        .findFirst()
-                        .orElse(this)
-                : lastWithBackups();
+        BackupCatalog found = namesBackup ? databaseWithBackupFor(request) : lastWithBackups();
         boolean isSuperseded = !found.equals(this) && !found.backups.isEmpty();
         if (isSuperseded && request.time().isEmpty() && !request.acceptGap()) {
             throw new PostgresException(
                     "the backup is of version %s, from before the last change of the major version: %s"
                             .formatted(found.version, RestorePlan.ACCEPT_GAP));
         }
-        // Without --accept-gap, only a time from before the return can be reached.
+        // Without --accept-gap, only a time from before 'upgrade --back' can be reached.
         if (hasDiscarded(found) && request.acceptGap() && request.backup().isEmpty()) {
             throw new PostgresException("the last backup before that time is of version " + found.version
                     + ", which 'regentctl upgrade --back' has discarded: name a backup with --set, or use --to latest");
         }
         return found;
+    }
+
+    private BackupCatalog databaseWithBackupFor(RestoreTarget request) {
+        return databases()
+                .filter(each -> each.backups.stream().anyMatch(backup -> backup.suits(request)))
+                .findFirst()
+                .orElse(this);
     }
 
     /** Whether the cluster has returned from that database to an earlier one. */
@@ -243,7 +249,7 @@ public record BackupCatalog(
                 .findFirst();
     }
 
-    /** Returns the cluster that may write to the repository. Backups from before there were owners name none. */
+    /** Returns the cluster that may write to the repository, or empty if no backup names an owner. */
     Optional<String> owner() {
         return latestOfAll(backup -> backup.owner().isPresent()).flatMap(Backup::owner);
     }
@@ -253,7 +259,7 @@ public record BackupCatalog(
         return latestOfAll(backup -> backup.configuration().isPresent()).flatMap(Backup::configuration);
     }
 
-    /** Whether the repository names an owner, and that is not this one. */
+    /** Whether the repository names an owner other than the given cluster. */
     boolean isTakenFrom(Optional<String> cluster) {
         return owner().isPresent() && !owner().equals(cluster);
     }

@@ -61,9 +61,7 @@ public record BackupClone(
         BackupCatalog catalog = repository.catalog();
         Backup backup = catalog.requireLatest();
         // The WAL with which a generation begins is not archived, so no earlier backup leads to it.
-        if (first.filter(start -> !start.system().value().equals(catalog.system())
-                        || backup.timeline().isBefore(start.start().timeline()))
-                .isPresent()) {
+        if (first.isPresent() && catalog.precedes(backup, first.get())) {
             throw new PostgresException("there is no backup since the last restore or upgrade");
         }
         repository.copy(
@@ -71,7 +69,14 @@ public record BackupClone(
                 deadline.left(),
                 progress -> {},
                 List.of("--set=" + backup.label(), "--target-timeline=current", "restore"));
-        // The source has moved on during the restore, and does so during each recovery.
+        replayArchive(config, backup, parameters, source, deadline);
+        servers.requireSameCluster(source, Optional.empty(), deadline.atMost(CONFIGURATION_TIMEOUT));
+    }
+
+    private void replayArchive(
+            PgConfig config, Backup backup, Map<String, String> parameters, Upstream source, Deadline deadline)
+            throws PostgresException, InterruptedException {
+        // The source keeps writing WAL during the restore and each recovery, so several rounds may be needed.
         Lsn reached = backup.end();
         for (int round = 0; round < ROUNDS; round++) {
             TimelineCheck.Identity now = servers.identify(source, deadline.atMost(CONFIGURATION_TIMEOUT));
@@ -93,7 +98,5 @@ public record BackupClone(
             Commands.run(server, Commands.C_LOCALE, deadline).orThrow();
             reached = Lsn.max(reached, goal);
         }
-
-        servers.requireSameCluster(source, Optional.empty(), deadline.atMost(CONFIGURATION_TIMEOUT));
     }
 }

@@ -4,12 +4,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.MemberView;
@@ -155,19 +155,22 @@ public final class BackupRecords {
     /** A time in the future comes from a wrong clock, and would hide all later events. */
     void learnFrom(ClusterView cluster, Instant now) {
         for (MemberView member : cluster.members()) {
-            Stream.of(GAP, DISCARDED, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)
-                    .forEach(name -> of(member, name)
-                            .filter(time -> time <= now.getEpochSecond())
-                            .ifPresent(time -> values.merge(name, time, Math::max)));
+            for (String name : List.of(GAP, DISCARDED, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)) {
+                Optional<Long> time = of(member, name);
+                if (time.isPresent() && time.get() <= now.getEpochSecond()) {
+                    values.merge(name, time.get(), Math::max);
+                }
+            }
         }
     }
 
     public static Optional<Long> of(MemberView member, String name) {
-        return member.fields().get(FIELD) instanceof Map<?, ?> published
-                        && published.get(name) instanceof Number number
-                        && number.longValue() > 0
-                ? Optional.of(number.longValue())
-                : Optional.empty();
+        if (member.fields().get(FIELD) instanceof Map<?, ?> published
+                && published.get(name) instanceof Number number
+                && number.longValue() > 0) {
+            return Optional.of(number.longValue());
+        }
+        return Optional.empty();
     }
 
     synchronized void save() throws IOException {

@@ -18,7 +18,7 @@ import org.pgregent.operations.backup.BackupCatalog.Backup;
  */
 final class BackupWriter {
 
-    /** pgBackRest has one lock for both, and fails if it is taken. */
+    /** pgBackRest's commands backup and annotate share a lock, and fail if it is taken. */
     private final ReentrantLock lock = new ReentrantLock();
 
     /** A backup also expires the old ones, so only the repository's owner may take one. */
@@ -27,7 +27,7 @@ final class BackupWriter {
         Optional<String> owner = repository.settings().owner();
         if (catalog.isTakenFrom(owner)) {
             throw new PostgresException("another cluster has taken over the repository: "
-                    + "give this one a new path with 'regentctl backup enable --repo ...'");
+                    + "give this cluster a new path with 'regentctl backup enable --repo ...'");
         }
         List<String> arguments = new ArrayList<>(List.of("--type=" + (full ? "full" : "diff"), "backup"));
         owner.ifPresent(id -> arguments.add("--annotation=" + Annotation.OWNER.option(id)));
@@ -51,7 +51,7 @@ final class BackupWriter {
         }
         Backup latest = current.latest().get();
         String configuration = ApiJson.text(cluster.config().get().value().document());
-        // The end of a running backup leads to another call.
+        // If a backup is running, this method is called again after the backup has finished.
         if (latest.configuration().equals(Optional.of(configuration)) || !lock.tryLock()) {
             return;
         }

@@ -126,8 +126,8 @@ public final class Backups implements AutoCloseable {
     /** Passes on what an HA cycle has seen, and returns the value of {@link BackupRecords#FIELD}. It does not block. */
     public Map<String, Long> update(Observation now) {
         boolean first = seen.isEmpty();
-        boolean demoted = seen.filter(last -> last.postgres().mayBeWritable()).isPresent()
-                && !now.postgres().mayBeWritable();
+        boolean wasWritable = seen.map(last -> last.postgres().mayBeWritable()).orElse(false);
+        boolean demoted = wasWritable && !now.postgres().mayBeWritable();
         seen = Optional.of(now);
         now.cluster().generation().ifPresent(records::enter);
         if (first) {
@@ -143,23 +143,21 @@ public final class Backups implements AutoCloseable {
     }
 
     private void repeat(Step step) {
-        var unused = threads.scheduleWithFixedDelay(
-                () -> {
-                    try {
-                        step.run(seen.orElseThrow());
-                    } catch (InterruptedException closed) {
-                        Thread.currentThread().interrupt();
-                    } catch (AdminException | PostgresException | IOException | RuntimeException e) {
-                        String warning = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
-                        if (!warning.equals(lastWarning)) {
-                            LOG.warn("Cannot maintain the backups; retrying: {}", warning);
-                        }
-                        lastWarning = warning;
-                    }
-                },
-                0,
-                2,
-                TimeUnit.SECONDS);
+        var unused = threads.scheduleWithFixedDelay(() -> runAndLogFailure(step), 0, 2, TimeUnit.SECONDS);
+    }
+
+    private void runAndLogFailure(Step step) {
+        try {
+            step.run(seen.orElseThrow());
+        } catch (InterruptedException closed) {
+            Thread.currentThread().interrupt();
+        } catch (AdminException | PostgresException | IOException | RuntimeException e) {
+            String warning = e instanceof PostgresException ? String.valueOf(e.getMessage()) : e.toString();
+            if (!warning.equals(lastWarning)) {
+                LOG.warn("Cannot maintain the backups; retrying: {}", warning);
+            }
+            lastWarning = warning;
+        }
     }
 
     public BackupStatus status() {
@@ -168,7 +166,7 @@ public final class Backups implements AutoCloseable {
                 listed.flatMap(BackupCatalog::latest).map(Backup::stop),
                 listingError.or(this::backupFailure),
                 operations.isRunning(BACKUP) || listed.isEmpty(),
-                records.time(BackupRecords.GAP).filter(any -> records.hasGap()),
+                records.hasGap() ? records.time(BackupRecords.GAP) : Optional.empty(),
                 records.hasDiscardedWal(),
                 archive.unconfirmed(),
                 defects,
@@ -178,10 +176,14 @@ public final class Backups implements AutoCloseable {
 
     /** Returns why this node could not archive WAL if it became the primary. */
     public Optional<String> obstacle() {
-        return seen.flatMap(Observation::backup)
-                .flatMap(settings -> repository(settings).isConfigured()
-                        ? listingError
-                        : Optional.of("it has not received the repository's options"));
+        Optional<BackupSettings> settings = seen.flatMap(Observation::backup);
+        if (settings.isEmpty()) {
+            return Optional.empty();
+        }
+        if (!repository(settings.get()).isConfigured()) {
+            return Optional.of("it has not received the repository's options");
+        }
+        return listingError;
     }
 
     private Optional<String> backupFailure() {
@@ -288,9 +290,10 @@ public final class Backups implements AutoCloseable {
     private List<String> fetchOptions(Observation now) throws PostgresException, InterruptedException {
         RepositoryRef wanted = new RepositoryRef(now.backup().orElseThrow().id(), Optional.empty());
         List<String> failures = new ArrayList<>();
-        for (MemberView member : now.cluster().members().stream()
-                .filter(other -> !other.name().equals(now.me()))
-                .toList()) {
+        for (MemberView member : now.cluster().members()) {
+            if (member.name().equals(now.me())) {
+                continue;
+            }
             try {
                 return members.ask(member, PeerEndpoints.REPOSITORY_KEYS, wanted, TIMEOUT).lines().stream()
                         .map(Secret::value)
@@ -321,19 +324,29 @@ public final class Backups implements AutoCloseable {
     /** After an upgrade, pgBackRest archives nothing until the primary has told it of the new database. */
     private BackupCatalog catalog(Repository repository) throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
-        // 'regent recover' on a held standby returns to the former database without a generation.
-        Optional<String> own = cluster()
-                .generation()
-                .map(now -> now.system().value())
-                .or(() -> cluster().systemId().map(SystemId::value).filter(id -> catalog.databases()
-                        .anyMatch(each -> each.system().equals(id))));
-        if (seen.filter(Observation::isPrimary).isEmpty()
-                || catalog.isTakenFrom(repository.settings().owner())
-                || own.filter(id -> !id.equals(catalog.system())).isEmpty()) {
+        boolean isOutdated = hasAnotherDatabaseThan(catalog);
+        boolean isPrimary = seen.map(Observation::isPrimary).orElse(false);
+        if (!isOutdated
+                || !isPrimary
+                || catalog.isTakenFrom(repository.settings().owner())) {
             return catalog;
         }
         repository.upgrade();
         return repository.catalog();
+    }
+
+    /** Whether the cluster has moved to a database other than the repository's current database. */
+    private boolean hasAnotherDatabaseThan(BackupCatalog catalog) {
+        Optional<Generation> generation = cluster().generation();
+        if (generation.isPresent()) {
+            return !generation.get().system().value().equals(catalog.system());
+        }
+        // 'regent recover' on a held standby returns to the old database without a generation.
+        Optional<String> own = cluster().systemId().map(SystemId::value);
+        if (own.isEmpty() || own.get().equals(catalog.system())) {
+            return false;
+        }
+        return catalog.databases().anyMatch(each -> each.system().equals(own.get()));
     }
 
     private BackupTaken backUp(Repository repository, boolean requestedFull, Consumer<String> progress)
@@ -364,7 +377,10 @@ public final class Backups implements AutoCloseable {
         return sql.query("preparing a backup", Deadline.in(TIMEOUT), statement -> LocalSql.text(statement, text));
     }
 
-    /** A recovery to a time stops at the next commit, so this makes one. */
+    /**
+     * Creates and archives a restore point. It also commits a transaction, because a recovery to a time stops only at
+     * the next commit.
+     */
     RestorePoint mark() throws RefusedException, PostgresException, InterruptedException {
         Repository repository = repository();
         String name = "pgregent-" + UUID.randomUUID();
@@ -383,7 +399,7 @@ public final class Backups implements AutoCloseable {
         return new RestorePoint(name);
     }
 
-    /** Any running backup serves a request, unless that asks for a full one. */
+    /** A request joins the running backup, if there is one, unless it asks for a full backup. */
     OperationStatus startBackup(BackupRequest request, Origin origin) throws AdminException {
         Repository repository = repository();
         OperationBody body = progress -> backUp(repository, request.full(), progress);

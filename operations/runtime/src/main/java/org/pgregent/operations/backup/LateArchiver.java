@@ -112,11 +112,12 @@ public final class LateArchiver {
         if (system.isEmpty() || !nextSpoolAttempt.hasPassed()) {
             return;
         }
-        boolean hasNoRestoreCommand =
-                restoreCommand(server, seen).filter(String::isBlank).isPresent();
+        Optional<String> restore = restoreCommand(server, seen);
+        boolean hasNoRestoreCommand = restore.isPresent() && restore.get().isBlank();
         for (Path copy : new WalSpool(config.get()).files(system.get())) {
             String file = copy.getFileName().toString();
-            // Many commands fail on a duplicate. This is read first, so that a failure is not older than the answer.
+            // Many commands fail on a duplicate. The leader's position is read before the attempt, because it explains
+            // a failure only if the leader had already archived the file by then.
             boolean leaderHasPassedIt =
                     records.get(BackupRecords.ARCHIVED) > server.wal().startOf(file);
             boolean archived = archiveIfMissing(copy, server, seen);
@@ -140,7 +141,7 @@ public final class LateArchiver {
         return isInArchive(path, restore) || run(server.archiveCommand(), file, path);
     }
 
-    /** Many commands fail on a duplicate, and some overwrite it. */
+    /** Checks the archive first, because many archive commands fail on a duplicate, and some overwrite it. */
     private boolean isInArchive(Path own, Optional<String> restore) throws IOException, InterruptedException {
         Path fetched = wal().resolve("pgregent.fetched");
         try {
@@ -195,7 +196,8 @@ public final class LateArchiver {
             if (Files.exists(server.wal().readyMark(file)) || isArchived(file, restore, server, archiverWorks)) {
                 settled.add(file);
             } else {
-                unconfirmed = Math.max(unconfirmed, ++failed);
+                failed++;
+                unconfirmed = Math.max(unconfirmed, failed);
             }
         }
         unconfirmed = failed;
@@ -203,11 +205,11 @@ public final class LateArchiver {
     }
 
     private boolean isStillPrimary() throws PostgresException, InterruptedException {
-        return "f"
-                .equals(sql.query(
-                        "archiving the WAL of the former primary",
-                        Deadline.in(QUERY_TIMEOUT),
-                        statement -> LocalSql.text(statement, "SELECT pg_is_in_recovery()")));
+        String inRecovery = sql.query(
+                "archiving the WAL of the former primary",
+                Deadline.in(QUERY_TIMEOUT),
+                statement -> LocalSql.text(statement, "SELECT pg_is_in_recovery()"));
+        return "f".equals(inRecovery);
     }
 
     /**
@@ -228,10 +230,17 @@ public final class LateArchiver {
                 records.raise(BackupRecords.GAP, Instant.now());
             }
             return archiverWorks;
-        } else if (run(server.archiveCommand(), file, wal().resolve(file))) {
+        }
+        if (run(server.archiveCommand(), file, wal().resolve(file))) {
             LOG.info("Archived {}, which the former primary had left behind", file);
             return true;
-        } else if (restore.isPresent() && restore.get().isBlank() && hasArchivedAfter(file) && !failedOnce.add(file)) {
+        }
+        boolean hasNoRestoreCommand = restore.isPresent() && restore.get().isBlank();
+        if (!hasNoRestoreCommand || !hasArchivedAfter(file)) {
+            return false;
+        }
+        boolean hasFailedBefore = !failedOnce.add(file);
+        if (hasFailedBefore) {
             LOG.warn(
                     "archive_command failed for {}, probably because the archive has it."
                             + " With a restore_command, the agent could confirm that",
@@ -253,15 +262,13 @@ public final class LateArchiver {
     }
 
     private boolean run(String command, String file, Path path) throws InterruptedException {
+        if (command.isBlank()) {
+            return false;
+        }
+        String pathArgument = path.startsWith(wal()) ? "pg_wal/" + path.getFileName() : path.toString();
         try {
-            return !command.isBlank()
-                    && ArchiveCommand.run(
-                                    command,
-                                    config.get().dataDir(),
-                                    file,
-                                    path.startsWith(wal()) ? "pg_wal/" + path.getFileName() : path.toString(),
-                                    Deadline.in(FILE_TIMEOUT))
-                            .isSuccess();
+            return ArchiveCommand.run(command, config.get().dataDir(), file, pathArgument, Deadline.in(FILE_TIMEOUT))
+                    .isSuccess();
         } catch (PostgresException e) {
             LOG.warn("Cannot reach the archive for {}: {}", file, e.getMessage());
             return false;
@@ -274,10 +281,13 @@ public final class LateArchiver {
      */
     static List<String> inherited(List<PostgresView.HistoryLine> history, long from, long segmentBytes) {
         List<String> files = new ArrayList<>();
+        if (from == 0) {
+            return files;
+        }
         long perId = (1L << 32) / segmentBytes;
         long segment = from / segmentBytes;
         long began = 0;
-        for (PostgresView.HistoryLine line : from == 0 ? List.<PostgresView.HistoryLine>of() : history) {
+        for (PostgresView.HistoryLine line : history) {
             if (began >= from) {
                 files.add("%08X.history".formatted(line.timeline().number()));
             }

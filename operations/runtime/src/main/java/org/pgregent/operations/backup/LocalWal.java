@@ -111,7 +111,7 @@ public record LocalWal(List<String> asOwner, Programs programs, Path dataDir) {
         if (timeline.number() == 1) {
             return new WalHistory(timeline, List.of());
         }
-        // A result has only the last lines of a long file.
+        // Commands.Result keeps only the last lines of the output, so the lines are collected here.
         List<String> lines = Collections.synchronizedList(new ArrayList<>());
         Path file = directory().resolve(historyName(timeline.number()));
         run(List.of("cat", file.toString()), Repository.UNLIMITED, lines::add).orThrow();

@@ -8,6 +8,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView;
+import org.pgregent.core.model.Timeline;
 import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PgConfig;
 
@@ -23,20 +24,25 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
     }
 
     boolean hasHistory() {
-        return postgres.wal()
-                .timeline()
-                .filter(timeline ->
-                        timeline.number() == 1 || !postgres.history().isEmpty())
-                .isPresent();
+        Optional<Timeline> timeline = postgres.wal().timeline();
+        if (timeline.isEmpty()) {
+            return false;
+        }
+        return timeline.get().number() == 1 || !postgres.history().isEmpty();
     }
 
     public Optional<String> restoreCommand(PgConfig config) {
-        return backup().map(own -> own.command(config, "archive-get %f %p"))
-                .or(() -> Optional.ofNullable(config.recoveryConf().get("restore_command")))
-                .or(() -> Optional.ofNullable(new DynamicConfig(settings.dynamic())
-                                .section("recovery_conf")
-                                .get("restore_command"))
-                        .map(Object::toString));
+        Optional<BackupSettings> backup = backup();
+        if (backup.isPresent()) {
+            return Optional.of(backup.get().command(config, "archive-get %f %p"));
+        }
+        String local = config.recoveryConf().get("restore_command");
+        if (local != null) {
+            return Optional.of(local);
+        }
+        Object dynamic =
+                new DynamicConfig(settings.dynamic()).section("recovery_conf").get("restore_command");
+        return Optional.ofNullable(dynamic).map(Object::toString);
     }
 
     /** A standby runs the drills if there is one, to spare the primary's disk. */
@@ -44,13 +50,13 @@ public record Observation(NodeName me, ClusterView cluster, PostgresView postgre
         if (BackupSettings.forbidRestores(settings.dynamic())) {
             return false;
         }
-        return cluster.members().stream()
-                        .filter(member -> member.replicationState().equals(Optional.of("streaming")))
-                        .map(MemberView::name)
-                        .min(Comparator.naturalOrder())
-                        .map(me::equals)
-                        .orElse(isPrimary())
-                && cluster.reachable()
-                && cluster.leaderMember().filter(MemberView::reportsPrimary).isPresent();
+        Optional<NodeName> firstStandby = cluster.members().stream()
+                .filter(member -> member.replicationState().equals(Optional.of("streaming")))
+                .map(MemberView::name)
+                .min(Comparator.naturalOrder());
+        boolean isChosen = firstStandby.isPresent() ? firstStandby.get().equals(me) : isPrimary();
+        boolean hasPrimary =
+                cluster.leaderMember().map(MemberView::reportsPrimary).orElse(false);
+        return isChosen && cluster.reachable() && hasPrimary;
     }
 }

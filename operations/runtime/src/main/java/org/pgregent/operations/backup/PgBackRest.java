@@ -6,7 +6,7 @@ import java.util.function.Consumer;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.pg.process.Commands;
 
-/** Runs pgBackRest on one cluster's part of a repository, and fails if it does. Blocks. */
+/** Runs pgBackRest on one cluster's part of a repository, and throws if pgBackRest fails. Blocks. */
 interface PgBackRest {
     Commands.Result run(Duration timeout, Consumer<String> onLine, List<String> arguments)
             throws PostgresException, InterruptedException;

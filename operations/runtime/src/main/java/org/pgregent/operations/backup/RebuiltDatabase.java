@@ -5,6 +5,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -29,7 +30,7 @@ import org.pgregent.pg.process.Programs;
  * Restores the database of a lost cluster on a machine without an agent. It only reads the repository, and nothing that
  * it leaves has the keys. Its methods block.
  *
- * @param asOwner the words that make a program run as the user postgres
+ * @param asOwner the command prefix that runs a program as the user postgres
  * @param work a private directory, which {@link #remove} deletes
  */
 public record RebuiltDatabase(List<String> asOwner, Path work) {
@@ -172,21 +173,11 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     /** Returns a file of the restored data directory, or an empty string. */
     public String read(String name) throws PostgresException, InterruptedException {
         StringBuilder text = new StringBuilder();
-        return Commands.run(
-                                Stream.concat(
-                                                asOwner.stream(),
-                                                Stream.of(
-                                                        "cat",
-                                                        owner().data()
-                                                                .resolve(name)
-                                                                .toString()))
-                                        .toList(),
-                                Map.of(),
-                                Deadline.in(TIMEOUT),
-                                line -> text.append(line).append('\n'))
-                        .isSuccess()
-                ? text.toString()
-                : "";
+        List<String> command = new ArrayList<>(asOwner);
+        command.addAll(List.of("cat", owner().data().resolve(name).toString()));
+        Commands.Result result = Commands.run(command, Map.of(), Deadline.in(TIMEOUT), line -> text.append(line)
+                .append('\n'));
+        return result.isSuccess() ? text.toString() : "";
     }
 
     /** Moves the restored database to a new generation, runs the statements in it, and returns their output. */
@@ -215,12 +206,15 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
      * Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists.
      */
     static boolean hasLivingOriginal(Path dataDir, BackupCatalog catalog) throws IOException {
-        return Files.exists(dataDir.resolve(ORIGIN))
-                && Files.readString(dataDir.resolve(ORIGIN)).compareTo(catalog.lastSegment()) < 0
-                && GenerationFile.read(dataDir)
-                        .filter(own ->
-                                catalog.lastTimeline() < own.start().timeline().number())
-                        .isPresent();
+        Path origin = dataDir.resolve(ORIGIN);
+        boolean archiveHasGrown =
+                Files.exists(origin) && Files.readString(origin).compareTo(catalog.lastSegment()) < 0;
+        if (!archiveHasGrown) {
+            return false;
+        }
+        Optional<Generation> own = GenerationFile.read(dataDir);
+        return own.isPresent()
+                && catalog.lastTimeline() < own.get().start().timeline().number();
     }
 
     /** Moves the data into place, and its tablespaces beside it. The lost cluster's configuration files stay behind. */
@@ -242,8 +236,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /**
-     * Deletes the keys, and everything else unless it is a complete restore, which may have taken hours. Returns
-     * whether that stays.
+     * Deletes the repository's keys. The other files are deleted too, unless the restore is complete, because it may
+     * have taken hours. Returns whether the restored database was kept.
      */
     public boolean remove() throws PostgresException, InterruptedException {
         owner().stop("immediate");
@@ -252,32 +246,18 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     private void delete(Object... paths) throws PostgresException, InterruptedException {
-        owner().run(
-                        "",
-                        Repository.UNLIMITED,
-                        Stream.concat(
-                                        Stream.of(
-                                                "sh",
-                                                "-c",
-                                                "[ ! -d \"$0\" ] || chmod 700 \"$0\"; rm -rf -- \"$@\"",
-                                                work.resolve("data/pg_tblspc")),
-                                        Stream.of(paths))
-                                .toArray())
-                .orThrow();
+        String script = "[ ! -d \"$0\" ] || chmod 700 \"$0\"; rm -rf -- \"$@\"";
+        List<Object> command = new ArrayList<>(List.of("sh", "-c", script, work.resolve("data/pg_tblspc")));
+        command.addAll(List.of(paths));
+        owner().run("", Repository.UNLIMITED, command.toArray()).orThrow();
     }
 
     private Commands.Result pgBackRest(Duration timeout, Consumer<String> onLine, List<String> arguments)
             throws PostgresException, InterruptedException {
-        return Repository.checked(Commands.run(
-                Stream.of(
-                                asOwner,
-                                RecoveryServer.BOUND,
-                                List.of("pgbackrest", "--config=" + work.resolve("repository.conf")),
-                                arguments)
-                        .flatMap(List::stream)
-                        .toList(),
-                Commands.C_LOCALE,
-                Deadline.in(timeout),
-                onLine));
+        List<String> command = new ArrayList<>(asOwner);
+        command.addAll(RecoveryServer.BOUND);
+        command.addAll(List.of("pgbackrest", "--config=" + work.resolve("repository.conf")));
+        command.addAll(arguments);
+        return Repository.checked(Commands.run(command, Commands.C_LOCALE, Deadline.in(timeout), onLine));
     }
 }

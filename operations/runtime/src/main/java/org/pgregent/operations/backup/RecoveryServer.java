@@ -30,9 +30,10 @@ import org.pgregent.pg.replication.SkippedTimelines;
 /**
  * A PostgreSQL server that recovers a backup and must affect nothing else. Its methods block.
  *
- * @param asOwner the words that make a program run as the data's owner. Files are written by such programs too, because
- *     root must not follow a backup's links
- * @param sockets a private directory, so that a login needs no password, which would be that of the restored time
+ * @param asOwner the command prefix that runs a program as the data directory's owner. Files are written by such
+ *     programs too, because root must not follow a backup's symbolic links
+ * @param sockets a private socket directory, which makes passwords unnecessary. The restored roles have the passwords
+ *     that they had at the restored time
  */
 public record RecoveryServer(
         List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
@@ -42,8 +43,8 @@ public record RecoveryServer(
     public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
 
     /**
-     * Without workers, no subscription and no job scheduler runs. Only without hot_standby may that limit be below the
-     * primary's.
+     * Without background workers, no subscription and no job scheduler runs. max_worker_processes may be lower than on
+     * the primary only if hot_standby is off.
      */
     private static final List<String> ISOLATED = List.of(
             "--listen_addresses=",
@@ -139,7 +140,7 @@ public record RecoveryServer(
         return data.resolveSibling("postmaster.log");
     }
 
-    /** The file is deleted with the data, so this does not name it. */
+    /** Returns the last log messages without the log file's name, because the file is deleted with the data. */
     String logTail() {
         return new ServerLog(log(), data).tail().replaceFirst(" \\(more in .*", "");
     }
@@ -186,6 +187,16 @@ public record RecoveryServer(
         if (timeline() >= timeline) {
             throw new PostgresException("the copy has used timeline " + timeline + " already: repeat this command");
         }
+        promoteTo(timeline);
+        List<String> output = runInSingleUserMode(statements);
+        String ownFiles = "%08X*".formatted(timeline);
+        run("", TIMEOUT, "find", data.resolve("pg_wal"), "-type", "f", "!", "-name", ownFiles, "-delete")
+                .orThrow();
+        write(data.resolve("pg_wal/archive_status/%08X.history.ready".formatted(timeline)), "");
+        return output;
+    }
+
+    private void promoteTo(long timeline) throws PostgresException, IOException, InterruptedException {
         // With these settings in a file, any later start completes an interrupted promotion.
         write(
                 data.resolve("postgresql.auto.conf"),
@@ -200,6 +211,9 @@ public record RecoveryServer(
         start();
         stop("fast");
         write(data.resolve("postgresql.auto.conf"), "");
+    }
+
+    private List<String> runInSingleUserMode(List<String> statements) throws PostgresException, InterruptedException {
         List<Object> single = new ArrayList<>(List.of(programs.find("postgres"), "--single", "-D", data));
         single.addAll(options());
         single.addAll(List.of(
@@ -213,23 +227,9 @@ public record RecoveryServer(
                 "--default_transaction_read_only=off",
                 "--pg_stat_statements.track=none",
                 "postgres"));
-        List<String> output = run(String.join("\n", statements) + "\n", TIMEOUT, single.toArray())
+        return run(String.join("\n", statements) + "\n", TIMEOUT, single.toArray())
                 .orThrow()
                 .lines();
-        run(
-                        "",
-                        TIMEOUT,
-                        "find",
-                        data.resolve("pg_wal"),
-                        "-type",
-                        "f",
-                        "!",
-                        "-name",
-                        "%08X*".formatted(timeline),
-                        "-delete")
-                .orThrow();
-        write(data.resolve("pg_wal/archive_status/%08X.history.ready".formatted(timeline)), "");
-        return output;
     }
 
     void write(Path file, String text) throws PostgresException, InterruptedException {

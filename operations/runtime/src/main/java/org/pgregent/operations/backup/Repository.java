@@ -33,7 +33,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
     /** After a partial write, pgBackRest exits with this code, but can name the reason of an earlier error. */
     private static final int WRITE_ERROR = 64;
 
-    /** With less, a repository may not take another segment. */
+    /** With less free space than this, a repository may have no room for another segment. */
     private static final long FREE_BYTES_MIN = 16 << 20;
 
     private static final String NODE = """
@@ -100,15 +100,14 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
         run(SHORT.multipliedBy(2), line -> {}, List.of("--archive-timeout=30", "check"));
     }
 
-    /** Makes the repository accept the WAL of another major version. The backups of the former one stay. */
+    /** Makes the repository accept the WAL of another major version. The old version's backups are kept. */
     void upgrade() throws PostgresException, InterruptedException {
         run(SHORT, line -> {}, List.of("--io-timeout=5", "stanza-upgrade"));
     }
 
     BackupCatalog catalog() throws PostgresException, InterruptedException {
-        return BackupCatalog.parse(
-                        run(SHORT, line -> {}, BackupCatalog.ARGUMENTS).lines())
-                .stream()
+        Commands.Result info = run(SHORT, line -> {}, BackupCatalog.ARGUMENTS);
+        return BackupCatalog.parse(info.lines()).stream()
                 .findFirst()
                 .orElseThrow(() -> new PostgresException("the repository cannot be read: no status"));
     }
@@ -134,7 +133,10 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                 Map.of("PGBACKREST_ANNOTATION", note.option(value)));
     }
 
-    /** Says so if the repository is a directory on a full disk. pgBackRest often reports only a consequence of that. */
+    /**
+     * Returns a message if the repository is a directory on a full disk. pgBackRest often reports only a consequence of
+     * the full disk.
+     */
     Optional<String> lackOfRoom() throws IOException {
         List<String> options = isConfigured() ? options() : List.of();
         if (options.contains("repo1-type=s3")) {
@@ -202,12 +204,13 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
 
     private static String errorOf(Commands.Result result) {
         // The lines that follow an error can quote requests and responses, with the name of the key.
-        return result.lines().stream()
-                .filter(line -> line.contains("ERROR: "))
-                .findFirst()
-                .map(line ->
-                        "pgBackRest: " + line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "")
-                                + (result.exitCode() == WRITE_ERROR ? "; check for a full disk" : ""))
-                .orElse("cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest");
+        for (String line : result.lines()) {
+            if (line.contains("ERROR: ")) {
+                String error = line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "");
+                String hint = result.exitCode() == WRITE_ERROR ? "; check for a full disk" : "";
+                return "pgBackRest: " + error + hint;
+            }
+        }
+        return "cannot run pgbackrest (exit code " + result.exitCode() + "); install the package pgbackrest";
     }
 }

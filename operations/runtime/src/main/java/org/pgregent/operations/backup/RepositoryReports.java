@@ -19,7 +19,10 @@ import org.pgregent.pg.sql.LocalSql;
 record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary) {
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
-    /** The primary is asked first. A standby that then finds what it has created uses the same repository. */
+    /**
+     * This runs on the primary first, which creates the stanza. A standby that then finds the stanza uses the same
+     * repository.
+     */
     RepositoryFindings prepare(List<String> options) throws PostgresException, IOException, InterruptedException {
         repository.configure(options);
         if (onPrimary) {
@@ -84,7 +87,10 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
                 BackupSettings.quoted(repository.settings().program(repository.config())));
     }
 
-    /** The time of archiving says nothing about the content of a file that has waited. */
+    /**
+     * Returns since when WAL has been waiting for the archiver. During a backlog, the time at which a file was archived
+     * says nothing about the commits in it.
+     */
     private Optional<Instant> backlogSince() throws PostgresException, InterruptedException {
         if (!onPrimary) {
             return Optional.empty();

@@ -42,12 +42,12 @@ record RestorePlan(
     record Outcome(WalEnd end, Optional<Instant> lastTransaction, boolean atTarget) {}
 
     /**
-     * Says what the data contains. Fails if that is not what was requested, because PostgreSQL takes any gap for the
-     * end.
+     * Describes the restored data, and throws if it is not what was requested. PostgreSQL itself treats any gap in the
+     * archive as the end of the WAL.
      */
     RestoredContent judge(Outcome outcome) throws PostgresException {
         Instant asOf = outcome.lastTransaction().orElse(base.start());
-        if (request.time().filter(asOf::isAfter).isPresent()) {
+        if (request.time().isPresent() && asOf.isAfter(request.time().get())) {
             throw new PostgresException(
                     "the archive has changed during the recovery, which went past %s: repeat this command"
                             .formatted(request.time().get()));
@@ -68,7 +68,8 @@ record RestorePlan(
             unarchived.ifPresent(warnings::add);
         }
         if (base.hasChecksumErrors()) {
-            warnings.add("The backup has pages with checksum errors. An earlier one may not; --set chooses it.");
+            warnings.add("The backup has pages with checksum errors. An earlier backup may be intact;"
+                    + " choose it with --set.");
         }
         return new RestoredContent(
                 request, outcome.atTarget(), asOf, outcome.end().timeline().number(), base.label(), warnings);

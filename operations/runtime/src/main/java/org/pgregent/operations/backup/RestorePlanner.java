@@ -55,15 +55,21 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         Backup base = base(request, tip);
         Reach reach = archive.reach(base, tip);
         Optional<Cluster> writer = writerOf(tip);
-        Optional<String> gap = reach.missing()
-                .map(segment -> "the archive lacks the WAL segment " + segment)
-                .or(() -> writer.flatMap(Cluster::gap).map(time -> "the archive has had a gap since " + time));
+        Optional<String> gap = describeGap(reach, writer);
         if (!request.acceptGap()) {
             requireReach(request, reach, gap, writer.flatMap(Cluster::flushed));
         }
         Lsn lastSegment = archive.segments().startOf(archive.segments().lastBefore(reach.end()));
         return new RestorePlan(
                 request, base, tip, lastSegment, gap, reach.fork(), rival(request, tip), unarchived(tip));
+    }
+
+    private static Optional<String> describeGap(Reach reach, Optional<Cluster> writer) {
+        if (reach.missing().isPresent()) {
+            return Optional.of(
+                    "the archive lacks the WAL segment " + reach.missing().get());
+        }
+        return writer.flatMap(Cluster::gap).map(time -> "the archive has had a gap since " + time);
     }
 
     /**
@@ -95,8 +101,8 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     /** Refuses beforehand what would fail after the restore, which may take hours. */
     private void requireReach(RestoreTarget request, Reach reach, Optional<String> gap, Optional<Instant> flushed)
             throws PostgresException {
-        boolean isArchived =
-                request.time().filter(time -> covers(reach.until(), time)).isPresent();
+        Optional<Instant> time = request.time();
+        boolean isArchived = time.isPresent() && covers(reach.until(), time.get());
         if (isArchived) {
             return;
         }
@@ -104,9 +110,12 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
             throw new PostgresException("a recovery gets no further than %s, because %s: %s"
                     .formatted(reach.until(), gap.get(), RestorePlan.ACCEPT_GAP));
         }
-        if (request.time().isPresent()
-                && flushed.filter(request.time().get()::isBefore).isEmpty()) {
-            throw outside(request.time().get(), "add --accept-gap for the commits that were archived before it");
+        if (time.isEmpty()) {
+            return;
+        }
+        boolean isFlushed = flushed.isPresent() && time.get().isBefore(flushed.get());
+        if (!isFlushed) {
+            throw outside(time.get(), "add --accept-gap for the commits that were archived before it");
         }
     }
 
@@ -150,8 +159,8 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     }
 
     /**
-     * Returns the history of the highest timeline, and those of which the repository shows that they lived on beside
-     * it.
+     * Returns the history of the highest timeline, and every other history that, according to the repository, was
+     * written concurrently with it.
      */
     private Set<Timeline> latest() throws PostgresException {
         Timeline highest = Collections.max(ownTimelines());

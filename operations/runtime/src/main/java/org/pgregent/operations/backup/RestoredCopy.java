@@ -41,7 +41,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         }
     }
 
-    /** A backup from before a major upgrade needs the former version. */
+    /** A backup from before a major upgrade needs the old version's programs. */
     Programs programsOf(int version) throws PostgresException, InterruptedException {
         return programs.ofVersion(version, files.config().directories().binDirTemplate());
     }
@@ -137,7 +137,8 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         server().stop("immediate");
         if (Files.exists(directory())) {
             data().resolve("pg_tblspc").toFile().setWritable(true);
-            // That file goes first, so that a half-deleted copy does not count as complete. Links are not followed.
+            // The content file is deleted first, so that a half-deleted copy does not count as complete. Symbolic links
+            // are not followed.
             Commands.runChildless(
                             List.of(
                                     "rm",
