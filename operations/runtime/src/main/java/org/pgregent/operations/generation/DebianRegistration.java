@@ -14,9 +14,9 @@ import java.util.stream.Stream;
 import org.pgregent.host.AtomicFiles;
 
 /**
- * The lines in /etc/postgresql by which Debian takes a data directory for one of its own. An upgraded data directory
- * keeps its path, so purging the former version's package would delete it. The agent passes the directory itself, and
- * needs no such line.
+ * The data_directory lines in /etc/postgresql, by which Debian recognizes the data directories of its clusters. An
+ * upgraded data directory keeps its path, so purging the old version's package would delete it. The agent passes the
+ * directory to PostgreSQL itself, and needs no such line.
  */
 record DebianRegistration(Path dataDir, int newVersion) {
     private static final Pattern LINE = Pattern.compile("(?im)^[ \\t]*data_directory[ \\t=]*'([^'\\n]+)'");
@@ -26,7 +26,7 @@ record DebianRegistration(Path dataDir, int newVersion) {
     List<String> obstacles() throws IOException {
         return edited().keySet().stream()
                 .filter(file -> !Files.isWritable(file.getParent()))
-                .map(file -> "purging Debian's package of the former version would delete the upgraded data:"
+                .map(file -> "purging Debian's package of the old version would delete the upgraded data:"
                         + " remove data_directory from "
                         + file)
                 .toList();
@@ -60,9 +60,8 @@ record DebianRegistration(Path dataDir, int newVersion) {
         for (File file : files) {
             String text = Files.readString(file.toPath(), StandardCharsets.ISO_8859_1);
             for (MatchResult line : LINE.matcher(text).results().toList()) {
-                if (new File(line.group(1))
-                        .getCanonicalFile()
-                        .equals(dataDir.toFile().getCanonicalFile())) {
+                File named = new File(line.group(1)).getCanonicalFile();
+                if (named.equals(dataDir.toFile().getCanonicalFile())) {
                     edited.put(
                             file.toPath(),
                             LINE.matcher(text).replaceAll("# Upgraded by pgregent to version " + newVersion + ": $0"));
@@ -72,7 +71,7 @@ record DebianRegistration(Path dataDir, int newVersion) {
         return edited;
     }
 
-    /** A directory that this user cannot read belongs to another one's cluster. */
+    /** A directory that this user cannot read belongs to another user's cluster. */
     private static Stream<File> entries(File directory) {
         return Stream.ofNullable(directory.listFiles()).flatMap(Stream::of);
     }

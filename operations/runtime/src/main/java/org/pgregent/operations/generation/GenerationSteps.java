@@ -30,10 +30,12 @@ import org.pgregent.pg.copy.Users;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
+import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Carries out the steps of a change of generation on this node. They block, and run one at a time. */
 public final class GenerationSteps {
+    private static final Logger LOG = LoggerFactory.getLogger(GenerationSteps.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
 
     private final PgConfigFiles files;
@@ -84,55 +86,59 @@ public final class GenerationSteps {
             case CONVERT -> {
                 return Optional.of(convert(cluster, isSource, progress));
             }
-            case INSTALL, SET_ASIDE -> {
-                server.requireStopped();
-                cluster.generation().ifPresent(this::leaveDebiansCluster);
-                if (Upgrade.hasRunSinceTheGate(data)) {
-                    LoggerFactory.getLogger(GenerationSteps.class)
-                            .warn("The former data has run since the upgrade,"
-                                    + " so the new data is discarded, and this node will be cloned");
-                    // An interrupted removal must not leave something that could be installed.
-                    Files.deleteIfExists(data.directory().resolve("global/pg_control"));
-                    data.remove();
-                    return Optional.empty();
-                }
-                if (work.step() == Step.INSTALL) {
-                    restores.retireCopy(data.directory());
-                }
-                installation().run(work.change(), work.step() == Step.INSTALL);
-                server.replaced();
-            }
-            case RECORD -> {
-                if (cluster.generation()
-                                .filter(now -> now.id() == work.change())
-                                .isPresent()
-                        && Files.exists(data.live().resolve("PG_VERSION"))) {
-                    GenerationFile.write(data.live(), cluster.generation().get());
-                }
-            }
-            case UNDO -> {
-                if (work.usesDataDirectory()) {
-                    upgrade.repair(data);
-                    server.leaveAlone(false);
-                }
-                data.remove();
-            }
+            case INSTALL, SET_ASIDE -> replaceData(work, cluster, data);
+            case RECORD -> recordGeneration(work, cluster, data);
+            case UNDO -> undo(work, data);
             case HOLD -> {}
             case UNKNOWN -> throw new IllegalArgumentException("an unknown step cannot be run");
         }
         return Optional.empty();
     }
 
-    /** This is after the commit, so a failure must not keep the new data from starting. */
+    private void replaceData(Work work, ClusterView cluster, NewData data)
+            throws PostgresException, IOException, InterruptedException {
+        server.requireStopped();
+        cluster.generation().ifPresent(this::leaveDebiansCluster);
+        if (Upgrade.hasRunSinceTheGate(data)) {
+            LOG.warn("PostgreSQL has run since the upgrade on the old data directory,"
+                    + " so the new data directory is discarded, and this node will be cloned");
+            // An interrupted removal must not leave something that could be installed.
+            Files.deleteIfExists(data.directory().resolve("global/pg_control"));
+            data.remove();
+            return;
+        }
+        if (work.step() == Step.INSTALL) {
+            restores.retireCopy(data.directory());
+        }
+        installation().run(work.change(), work.step() == Step.INSTALL);
+        server.replaced();
+    }
+
+    private static void recordGeneration(Work work, ClusterView cluster, NewData data) throws IOException {
+        Optional<Generation> generation = cluster.generation();
+        boolean isCurrent = generation.isPresent() && generation.get().id() == work.change();
+        if (isCurrent && Files.exists(data.live().resolve("PG_VERSION"))) {
+            GenerationFile.write(data.live(), generation.get());
+        }
+    }
+
+    private void undo(Work work, NewData data) throws PostgresException, IOException, InterruptedException {
+        if (work.usesDataDirectory()) {
+            upgrade.repair(data);
+            server.leaveAlone(false);
+        }
+        data.remove();
+    }
+
+    /** This runs after the point of no return, so a failure must not keep PostgreSQL from starting. */
     private void leaveDebiansCluster(Generation next) {
         try {
             new DebianRegistration(files.config().dataDir(), next.version()).remove();
         } catch (IOException e) {
-            LoggerFactory.getLogger(GenerationSteps.class)
-                    .warn(
-                            "Remove data_directory from the files in /etc/postgresql,"
-                                    + " or purging the former version's package will delete the data: {}",
-                            e.toString());
+            LOG.warn(
+                    "Remove data_directory from the files in /etc/postgresql,"
+                            + " or purging the old version's package will delete the data: {}",
+                    e.toString());
         }
     }
 
@@ -158,11 +164,11 @@ public final class GenerationSteps {
         Programs next = upgrade.programsOf(key.request().upgrade().orElseThrow().version());
         server.requireStopped();
         if (isSource) {
-            // After a failure, the step UNDO ends this.
+            // If the conversion fails, the step UNDO resets this flag.
             server.leaveAlone(true);
-            offered = Optional.of(manifestOf(data.directory(), next, upgrade.convert(data, key, progress))
-                    .withoutUnloggedData()
-                    .withoutDuplicates());
+            Map<Manifest.Identity, String> shared = upgrade.convert(data, key, progress);
+            Manifest converted = manifestOf(data.directory(), next, shared);
+            offered = Optional.of(converted.withoutUnloggedData().withoutDuplicates());
             server.leaveAlone(false);
         } else {
             upgrade.requireCheckpoint(data, key, "shut down in recovery");

@@ -38,17 +38,17 @@ record Installation(NewData data, Path journals) {
                     + GenerationFile.NAME);
     private static final String FORMER = ".former-";
 
-    /** Sets the former data aside and, if there is new data, moves that into its place. */
+    /** Sets the old data directory aside, and moves the new data directory into its place if there is one. */
     void run(long change, boolean withNewData) throws PostgresException, IOException, InterruptedException {
         Path journal = journals.resolve("unfinished");
-        // The previous agent may have died between the last rename and its record of that.
-        if (Files.notExists(journal)
-                && Files.exists((withNewData ? data.directory() : data.live()).resolve("global/pg_control"))) {
+        Path toMove = withNewData ? data.directory() : data.live();
+        // The previous agent may have died after the last rename, before it recorded the step as done.
+        if (Files.notExists(journal) && Files.exists(toMove.resolve("global/pg_control"))) {
             // A node that was down has not been checked, and a journal that cannot be completed would block it for
             // good.
             if (!withNewData && !data.obstacles().isEmpty()) {
                 throw new PostgresException(
-                        String.join("; ", data.obstacles()) + ". Or move the former data away yourself");
+                        String.join("; ", data.obstacles()) + ". Or move the old data directory away yourself");
             }
 
             AtomicFiles.createPrivateDirectory(journals);
@@ -68,8 +68,8 @@ record Installation(NewData data, Path journals) {
     }
 
     /**
-     * Copies the node's plain files. The others are moved by the journal: logs can be large, and a key may have to stay
-     * root's.
+     * Copies the node's small regular files. The journal moves the others, because logs can be large, and a private key
+     * may have to remain owned by root.
      */
     private void keepOwnFiles(Path former, List<Step> steps)
             throws PostgresException, IOException, InterruptedException {
@@ -106,8 +106,9 @@ record Installation(NewData data, Path journals) {
         for (Path link : NewData.links(live)) {
             Path place = NewData.target(link);
             Path aside = NewData.sibling(place, suffix);
-            for (Path part :
-                    link.endsWith(NewData.WAL) && Files.exists(place) ? List.of(place) : NewData.ownPart(live, place)) {
+            boolean isWalDirectory = link.endsWith(NewData.WAL) && Files.exists(place);
+            List<Path> parts = isWalDirectory ? List.of(place) : NewData.ownPart(live, place);
+            for (Path part : parts) {
                 steps.add(Step.of(Verb.KEEP, part, aside.resolve(place.relativize(part))));
             }
             steps.add(Step.of(Verb.LINK, former.resolve(live.relativize(link)), aside));
@@ -118,18 +119,24 @@ record Installation(NewData data, Path journals) {
         }
         if (withNewData) {
             keepOwnFiles(former, steps);
-            for (Path link : NewData.links(data.directory())) {
-                Path next = NewData.target(link);
-                Path place = next.resolveSibling(next.getFileName().toString().replace(NewData.SUFFIX, ""));
-                for (Path part : link.endsWith(NewData.WAL) ? List.of(next) : NewData.list(next)) {
-                    steps.add(Step.of(Verb.MOVE, part, place.resolve(next.relativize(part))));
-                }
-                steps.add(Step.of(Verb.LINK, link, place));
-                steps.add(Step.of(Verb.REMOVE, next, next));
-            }
+            moveNewLinkedDirectories(steps);
             steps.add(Step.of(Verb.MOVE, data.directory(), live));
         }
         return steps;
+    }
+
+    /** Adds the steps that move the new WAL directory and the new tablespaces into place. */
+    private void moveNewLinkedDirectories(List<Step> steps) throws IOException {
+        for (Path link : NewData.links(data.directory())) {
+            Path next = NewData.target(link);
+            Path place = next.resolveSibling(next.getFileName().toString().replace(NewData.SUFFIX, ""));
+            List<Path> parts = link.endsWith(NewData.WAL) ? List.of(next) : NewData.list(next);
+            for (Path part : parts) {
+                steps.add(Step.of(Verb.MOVE, part, place.resolve(next.relativize(part))));
+            }
+            steps.add(Step.of(Verb.LINK, link, place));
+            steps.add(Step.of(Verb.REMOVE, next, next));
+        }
     }
 
     /** Returns the directories of former generations that still exist. */

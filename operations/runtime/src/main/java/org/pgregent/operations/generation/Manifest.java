@@ -16,6 +16,7 @@ import java.nio.file.OpenOption;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayDeque;
@@ -83,13 +84,8 @@ record Manifest(Path root, List<Entry> entries) {
         List<Entry> entries = new ArrayList<>();
         walk(root, (name, file) -> {
             if (file.isDirectory()) {
-                entries.add(new Entry(
-                        name.startsWith(NewData.TABLESPACES) && Files.isSymbolicLink(root.resolve(name))
-                                ? Type.TABLESPACE
-                                : Type.DIRECTORY,
-                        name,
-                        0,
-                        ""));
+                boolean isTablespace = name.startsWith(NewData.TABLESPACES) && Files.isSymbolicLink(root.resolve(name));
+                entries.add(new Entry(isTablespace ? Type.TABLESPACE : Type.DIRECTORY, name, 0, ""));
             } else if (!name.startsWith("pg_wal/") || name.contains(".history") || needed.contains(name)) {
                 String former = shared.getOrDefault(new Identity(file), "");
                 entries.add(new Entry(former.isEmpty() ? Type.FILE : Type.LINK, name, file.size(), former));
@@ -106,30 +102,38 @@ record Manifest(Path root, List<Entry> entries) {
                 .map(Entry::name)
                 .filter(name -> name.endsWith("_init"))
                 .collect(Collectors.toSet());
-        return unlogged.isEmpty()
-                ? this
-                : new Manifest(
-                        root,
-                        entries.stream()
-                                .filter(entry -> !isRelation(entry.name())
-                                        || !unlogged.contains(
-                                                entry.name().replaceFirst("(_fsm|_vm)?(\\.\\d+)?$", "_init")))
-                                .toList());
+        if (unlogged.isEmpty()) {
+            return this;
+        }
+        List<Entry> kept = entries.stream()
+                .filter(entry -> !isUnloggedData(entry.name(), unlogged))
+                .toList();
+        return new Manifest(root, kept);
     }
+
+    private static boolean isUnloggedData(String name, Set<String> initForks) {
+        return isRelation(name) && initForks.contains(name.replaceFirst("(_fsm|_vm)?(\\.\\d+)?$", "_init"));
+    }
+
+    private record NameAndSize(Path fileName, long size) {}
 
     /** After an upgrade, most catalogs are the same in all databases, and clients wait while they are sent. */
     Manifest withoutDuplicates() throws IOException {
-        Map<List<Object>, String> latest = new HashMap<>();
+        Map<NameAndSize, String> latest = new HashMap<>();
         List<Entry> shorter = new ArrayList<>();
         for (Entry entry : entries) {
             Path file = root.resolve(entry.name());
-            String like = entry.type() == Type.FILE && entry.size() > 0 && isRelation(entry.name())
-                    ? latest.put(List.of(file.getFileName(), entry.size()), entry.name())
-                    : null;
-            shorter.add(
-                    like != null && Files.mismatch(file, root.resolve(like)) < 0
-                            ? new Entry(Type.COPY, entry.name(), entry.size(), like)
-                            : entry);
+            boolean hasRelationData = entry.type() == Type.FILE && entry.size() > 0 && isRelation(entry.name());
+            if (!hasRelationData) {
+                shorter.add(entry);
+                continue;
+            }
+            String earlier = latest.put(new NameAndSize(file.getFileName(), entry.size()), entry.name());
+            if (earlier != null && Files.mismatch(file, root.resolve(earlier)) < 0) {
+                shorter.add(new Entry(Type.COPY, entry.name(), entry.size(), earlier));
+            } else {
+                shorter.add(entry);
+            }
         }
         return new Manifest(root, shorter);
     }
@@ -159,7 +163,7 @@ record Manifest(Path root, List<Entry> entries) {
         return RELATION.matcher(name).matches();
     }
 
-    /** Gives the files to the new data on this node. On the same file system that needs no space. */
+    /** Hard-links the files into this node's new data directory, or copies them to another file system. */
     void linkInto(NewData data) throws PostgresException, IOException, InterruptedException {
         for (Entry entry : entries) {
             Path from = root.resolve(entry.name());
@@ -191,24 +195,14 @@ record Manifest(Path root, List<Entry> entries) {
                 new BufferedOutputStream(new DeflaterOutputStream(piece, deflater, BLOCK), BLOCK))) {
             while (index < entries.size() && piece.size() < PIECE_COMPRESSED && out.size() < PIECE_PLAIN) {
                 Entry entry = entries.get(index);
-                int length = entry.type() == Type.FILE ? (int) Math.min(BLOCK, entry.size() - offset) : 0;
-                if (length > 0) {
-                    try (RandomAccessFile file =
-                            new RandomAccessFile(root.resolve(entry.name()).toFile(), "r")) {
-                        file.seek(offset);
-                        file.readFully(block, 0, length);
-                    }
+                int length = writeBlock(out, entry, offset, block);
+                boolean fileContinues = length > 0 && offset + length < entry.size();
+                if (fileContinues) {
+                    offset += length;
+                } else {
+                    offset = 0;
+                    index++;
                 }
-                out.writeBoolean(true);
-                out.writeUTF(entry.type().name());
-                out.writeUTF(entry.name());
-                out.writeUTF(entry.formerName());
-                out.writeLong(entry.size());
-                out.writeLong(offset);
-                out.writeInt(length);
-                out.write(block, 0, length);
-                offset = length > 0 && offset + length < entry.size() ? offset + length : 0;
-                index += offset == 0 ? 1 : 0;
             }
             out.writeBoolean(false);
         } finally {
@@ -217,16 +211,31 @@ record Manifest(Path root, List<Entry> entries) {
         return new Piece(piece.toByteArray(), index, offset, index >= entries.size());
     }
 
-    /** Fills the empty new data. */
+    /** Writes the entry and, for a file, the block at this offset. Returns the length of the block. */
+    private int writeBlock(DataOutputStream out, Entry entry, long offset, byte[] block) throws IOException {
+        int length = entry.type() == Type.FILE ? (int) Math.min(BLOCK, entry.size() - offset) : 0;
+        if (length > 0) {
+            try (RandomAccessFile file =
+                    new RandomAccessFile(root.resolve(entry.name()).toFile(), "r")) {
+                file.seek(offset);
+                file.readFully(block, 0, length);
+            }
+        }
+        out.writeBoolean(true);
+        out.writeUTF(entry.type().name());
+        out.writeUTF(entry.name());
+        out.writeUTF(entry.formerName());
+        out.writeLong(entry.size());
+        out.writeLong(offset);
+        out.writeInt(length);
+        out.write(block, 0, length);
+        return length;
+    }
+
+    /** Fills the new data directory, which must be empty. */
     static void fetch(Source source, NewData data, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        Set<OpenOption> append = Set.of(StandardOpenOption.WRITE, StandardOpenOption.APPEND);
-        Set<OpenOption> create = Set.of(StandardOpenOption.WRITE, StandardOpenOption.CREATE_NEW);
-        var mode = PosixFilePermissions.asFileAttribute(AtomicFiles.modeIn(data.directory()));
-        byte[] block = new byte[BLOCK];
-        long bytes = 0;
-        // Only the file that was created last is continued, so that nothing is appended to a link to the former data.
-        String open = "";
+        Receiver receiver = new Receiver(data);
         Piece piece = new Piece(new byte[0], 0, 0, false);
         while (!piece.last()) {
             piece = source.read(piece.nextEntry(), piece.nextOffset());
@@ -234,31 +243,59 @@ record Manifest(Path root, List<Entry> entries) {
             try (DataInputStream in = new DataInputStream(new BufferedInputStream(
                     new InflaterInputStream(new ByteArrayInputStream(piece.content())), BLOCK))) {
                 while (in.readBoolean()) {
-                    Entry entry = readEntry(in);
-                    boolean continues = in.readLong() > 0 && entry.name().equals(open);
-                    int length = in.readInt();
-                    in.readFully(block, 0, length);
-                    Path file = data.directory().resolve(entry.name());
-                    switch (entry.type()) {
-                        case DIRECTORY, TABLESPACE ->
-                            data.createDirectory(entry.name(), entry.type() == Type.TABLESPACE);
-                        case LINK -> link(entry, data);
-                        case COPY -> copy(data.directory().resolve(entry.formerName()), file);
-                        case FILE -> {
-                            if (!continues && entry.size() > PIECE_COMPRESSED) {
-                                requireRoom(file, entry.size());
-                            }
-                            try (OutputStream out = Channels.newOutputStream(
-                                    Files.newByteChannel(file, continues ? append : create, mode))) {
-                                out.write(block, 0, length);
-                            }
-                            open = entry.name();
-                        }
-                    }
-                    bytes += length;
+                    receiver.receiveBlock(in);
                 }
             }
-            progress.accept("fetching the new data" + (bytes >> 28 == 0 ? "" : ": " + (bytes >> 28 << 8) + " MB"));
+            // The progress is reported in steps of 256 MB.
+            long megabytes = (receiver.bytes >> 28) * 256;
+            progress.accept("fetching the new data" + (megabytes == 0 ? "" : ": " + megabytes + " MB"));
+        }
+    }
+
+    /** Writes the fetched blocks to the new data directory. */
+    private static final class Receiver {
+        private static final Set<OpenOption> APPEND = Set.of(StandardOpenOption.WRITE, StandardOpenOption.APPEND);
+        private static final Set<OpenOption> CREATE = Set.of(StandardOpenOption.WRITE, StandardOpenOption.CREATE_NEW);
+
+        private final NewData data;
+        private final FileAttribute<?> mode;
+        private final byte[] block = new byte[BLOCK];
+        private long bytes;
+
+        /** Only this file is continued, so that nothing is appended to a hard link into the old data directory. */
+        private String lastCreated = "";
+
+        Receiver(NewData data) throws IOException {
+            this.data = data;
+            this.mode = PosixFilePermissions.asFileAttribute(AtomicFiles.modeIn(data.directory()));
+        }
+
+        void receiveBlock(DataInputStream in) throws PostgresException, IOException, InterruptedException {
+            Entry entry = readEntry(in);
+            long offset = in.readLong();
+            boolean continues = offset > 0 && entry.name().equals(lastCreated);
+            int length = in.readInt();
+            in.readFully(block, 0, length);
+            Path file = data.directory().resolve(entry.name());
+            switch (entry.type()) {
+                case DIRECTORY, TABLESPACE -> data.createDirectory(entry.name(), entry.type() == Type.TABLESPACE);
+                case LINK -> link(entry, data);
+                case COPY -> copy(data.directory().resolve(entry.formerName()), file);
+                case FILE -> write(entry, file, continues, length);
+            }
+            bytes += length;
+        }
+
+        private void write(Entry entry, Path file, boolean continues, int length)
+                throws PostgresException, IOException {
+            if (!continues && entry.size() > PIECE_COMPRESSED) {
+                requireRoom(file, entry.size());
+            }
+            try (OutputStream out =
+                    Channels.newOutputStream(Files.newByteChannel(file, continues ? APPEND : CREATE, mode))) {
+                out.write(block, 0, length);
+            }
+            lastCreated = entry.name();
         }
     }
 
@@ -267,24 +304,29 @@ record Manifest(Path root, List<Entry> entries) {
         String name = in.readUTF();
         String former = in.readUTF();
         Entry entry = new Entry(type, name, in.readLong(), former);
-        boolean valid = NAME.matcher(name).matches()
-                && Installation.OF_THE_DATABASE.matcher(name.split("/", 2)[0]).matches()
-                && switch (entry.type()) {
-                    case TABLESPACE -> name.matches("pg_tblspc/\\d+");
-                    case LINK, COPY -> isRelation(name) && isRelation(former);
-                    case DIRECTORY, FILE ->
-                        !name.startsWith("pg_tblspc/") || name.matches("pg_tblspc/\\d+(/PG_\\d+_\\d+(/.*)?)?");
-                };
-        if (!valid) {
+        boolean isInDatabase = NAME.matcher(name).matches()
+                && Installation.OF_THE_DATABASE.matcher(name.split("/", 2)[0]).matches();
+        if (!isInDatabase || !hasValidNamesForItsType(entry)) {
             throw new PostgresException("the manifest names a file outside the database");
         }
         return entry;
     }
 
-    /** The maps of free space and of visibility are created on demand, so a correct standby may lack them. */
+    private static boolean hasValidNamesForItsType(Entry entry) {
+        String name = entry.name();
+        return switch (entry.type()) {
+            case TABLESPACE -> name.matches("pg_tblspc/\\d+");
+            case LINK, COPY -> isRelation(name) && isRelation(entry.formerName());
+            case DIRECTORY, FILE ->
+                !name.startsWith("pg_tblspc/") || name.matches("pg_tblspc/\\d+(/PG_\\d+_\\d+(/.*)?)?");
+        };
+    }
+
+    /** Free space maps and visibility maps are created on demand, so a correct standby may lack them. */
     private static void link(Entry entry, NewData data) throws IOException {
         Path former = data.live().resolve(entry.formerName());
-        if (!former.getFileName().toString().contains("_") || Files.exists(former)) {
+        boolean isMainFork = !former.getFileName().toString().contains("_");
+        if (isMainFork || Files.exists(former)) {
             Files.createLink(data.directory().resolve(entry.name()), former);
         }
     }

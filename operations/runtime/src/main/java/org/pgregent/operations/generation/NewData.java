@@ -35,11 +35,11 @@ record NewData(Path live) {
     static final String TABLESPACES = "pg_tblspc";
 
     static NewData beside(Path dataDir) throws IOException {
+        if (Files.exists(dataDir)) {
+            return new NewData(dataDir.toRealPath());
+        }
         // The directory is missing in the middle of an installation.
-        return new NewData(
-                Files.exists(dataDir)
-                        ? dataDir.toRealPath()
-                        : Files.isSymbolicLink(dataDir) ? target(dataDir) : dataDir);
+        return new NewData(Files.isSymbolicLink(dataDir) ? target(dataDir) : dataDir);
     }
 
     static Path target(Path link) throws IOException {
@@ -101,10 +101,11 @@ record NewData(Path live) {
                 obstacles.add(directory + " is a tablespace or WAL directory inside the data directory: move it out");
             }
         }
-        list(live).stream()
-                .filter(own -> Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS) && !Files.isWritable(own))
-                .forEach(own ->
-                        obstacles.add(own + " cannot be moved to the new data: make it writable for the agent's user"));
+        for (Path own : list(live)) {
+            if (Files.isDirectory(own, LinkOption.NOFOLLOW_LINKS) && !Files.isWritable(own)) {
+                obstacles.add(own + " cannot be moved to the new data: make it writable for the agent's user");
+            }
+        }
         return obstacles;
     }
 
@@ -127,10 +128,11 @@ record NewData(Path live) {
      */
     void createDirectory(String name, boolean tablespace) throws PostgresException, IOException, InterruptedException {
         Path own = directory().resolve(name);
-        boolean linked = (tablespace || name.equals(WAL)) && Files.isSymbolicLink(live.resolve(name));
+        boolean mayBeLink = tablespace || name.equals(WAL);
+        boolean linked = mayBeLink && Files.isSymbolicLink(live.resolve(name));
         if (linked || tablespace) {
-            Path place = sibling(
-                    linked ? target(live.resolve(name)) : sibling(live, ".tablespace-" + own.getFileName()), SUFFIX);
+            Path counterpart = linked ? target(live.resolve(name)) : sibling(live, ".tablespace-" + own.getFileName());
+            Path place = sibling(counterpart, SUFFIX);
             Files.createSymbolicLink(own, place);
             delete(place);
             own = place;
@@ -138,7 +140,9 @@ record NewData(Path live) {
         Files.createDirectory(own, PosixFilePermissions.asFileAttribute(Files.getPosixFilePermissions(directory())));
     }
 
-    /** Makes the data durable, and a standby unless the agent starts it as something else. */
+    /**
+     * Marks the new data directory as a standby's and syncs it to disk. The agent may still start it in another role.
+     */
     Generation complete(long change, Programs programs) throws PostgresException, IOException, InterruptedException {
         Control control = new ControlData(programs, directory()).read(Deadline.in(UNLIMITED));
         if (!control.state().equals("shut down")) {
@@ -153,9 +157,9 @@ record NewData(Path live) {
     }
 
     boolean isLaterVersion() throws PostgresException {
-        return Stream.of(live, directory())
-                        .allMatch(each -> each.resolve("PG_VERSION").toFile().length() > 0)
-                && PgVersions.ofDataDirectory(live) < PgVersions.ofDataDirectory(directory());
+        boolean bothHaveVersions = Stream.of(live, directory())
+                .allMatch(each -> each.resolve("PG_VERSION").toFile().length() > 0);
+        return bothHaveVersions && PgVersions.ofDataDirectory(live) < PgVersions.ofDataDirectory(directory());
     }
 
     void remove() throws PostgresException, IOException, InterruptedException {

@@ -59,7 +59,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
     private static final Duration RETRY_DELAY = Duration.ofSeconds(2);
 
-    /** An error goes into the member key. */
+    /** The length limit for a step's error or progress message, which is published in the member key. */
     private static final int TEXT_MAX = 1000;
 
     private final PgConfig config;
@@ -117,14 +117,14 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 switch (step) {
                     case INSTALL, SET_ASIDE, UNKNOWN -> true;
                     case CONVERT -> cluster.change().request().isSource(config.name());
-                    case UNDO -> work.filter(Work::usesDataDirectory).isPresent();
+                    case UNDO -> work.map(Work::usesDataDirectory).orElse(false);
                     case PREPARE, HOLD, RECORD -> false;
                 };
         Work next = new Work(
                 change,
                 step,
                 State.RUNNING,
-                work.flatMap(Work::data).filter(any -> step != Step.UNDO),
+                step == Step.UNDO ? Optional.empty() : work.flatMap(Work::data),
                 usesDataDirectory,
                 failed.map(Work::text).orElse(""));
         long number = ++begun;
@@ -136,16 +136,16 @@ public final class PgGenerations implements Generations, AutoCloseable {
     private void run(long number, Work next, ClusterView cluster, Duration delay) {
         try {
             Deadline.in(delay).pause(delay);
-            // A full disk must not prevent the step that frees it. The record of the step before also leads to this
-            // one.
+            // UNDO is not recorded, because a full disk must not prevent the step that frees space. After a restart,
+            // the record of the previous step also leads to UNDO.
             if (next.step() != Step.UNDO) {
                 save(Optional.of(next));
             }
             Optional<Generation> data =
                     steps.run(next, cluster, text -> publish(number, Optional.of(changed(next, State.RUNNING, text))));
-            Optional<Work> done = Optional.of(new Work(
-                            next.change(), next.step(), State.DONE, data.or(next::data), next.usesDataDirectory(), ""))
-                    .filter(any -> !next.step().isLast());
+            Work finished =
+                    new Work(next.change(), next.step(), State.DONE, data.or(next::data), next.usesDataDirectory(), "");
+            Optional<Work> done = next.step().isLast() ? Optional.empty() : Optional.of(finished);
             save(done);
             publish(number, done);
         } catch (InterruptedException | ClosedByInterruptException canceled) {
@@ -198,7 +198,6 @@ public final class PgGenerations implements Generations, AutoCloseable {
             removeInterruptedChecks();
         }
         seen = Optional.of(now);
-        Path marker = config.dataDir().resolve(Upgrade.NEEDS_ANALYZE);
         if (own.isEmpty()
                 || !now.isPrimary()
                 || now.cluster().change().isUnderWay()
@@ -207,16 +206,22 @@ public final class PgGenerations implements Generations, AutoCloseable {
             return;
         }
         analyzedOn = now.postgres().postmasterId();
+        analyzeIfUpgraded();
+    }
+
+    private void analyzeIfUpgraded() {
+        Path marker = config.dataDir().resolve(Upgrade.NEEDS_ANALYZE);
+        if (!Files.exists(marker)) {
+            return;
+        }
         try {
-            if (Files.exists(marker)) {
-                operations.start(OperationKind.ANALYZE, Origin.AGENT, progress -> {
-                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
-                    // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
-                    steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
-                    Files.deleteIfExists(marker);
-                    return new Completed("The statistics of the upgraded database are complete.");
-                });
-            }
+            operations.start(OperationKind.ANALYZE, Origin.AGENT, progress -> {
+                steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
+                // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
+                steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
+                Files.deleteIfExists(marker);
+                return new Completed("The statistics of the upgraded database are complete.");
+            });
         } catch (AdminException e) {
             LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
         }
@@ -237,7 +242,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 return new Completed("The files of the interrupted check are removed.");
             });
         } catch (AdminException e) {
-            LOG.warn("The files of an interrupted check stay until the next one: {}", e.getMessage());
+            LOG.warn("The files of an interrupted check stay until the next check: {}", e.getMessage());
         }
     }
 
@@ -317,12 +322,12 @@ public final class PgGenerations implements Generations, AutoCloseable {
         if (Files.notExists(former.resolve("global/pg_control"))) {
             return new OldDirectory(former.toString(), OldDirectory.Content.FILES);
         }
-        boolean waits = Stream.ofNullable(
+        boolean hasUnarchivedWal = Stream.ofNullable(
                         former.resolve("pg_wal/archive_status").toFile().list())
                 .flatMap(Stream::of)
                 .anyMatch(name -> name.matches("\\w{24}\\.ready"));
         return new OldDirectory(
                 former.toString(),
-                waits ? OldDirectory.Content.DATABASE_WITH_UNARCHIVED_WAL : OldDirectory.Content.DATABASE);
+                hasUnarchivedWal ? OldDirectory.Content.DATABASE_WITH_UNARCHIVED_WAL : OldDirectory.Content.DATABASE);
     }
 }

@@ -95,12 +95,16 @@ record PgUpgrade(
                         "--new-datadir=" + to,
                         "--old-options=" + escaped(options),
                         "--new-options=--jit=off"),
-                line -> Optional.of(line)
-                        .filter(step -> step.matches("(Creating dump of database|Restoring database|Linking user).*"))
-                        .ifPresent(step -> progress.accept("pg_upgrade: " + step.replaceFirst(" +ok$", ": done"))));
+                line -> reportStep(line, progress));
         if (!result.isSuccess()) {
             throw new PostgresException("pg_upgrade has failed: " + reason(result.lines(), to)
-                    + " (the new version's minor release should be as recent as the former's)");
+                    + " (the new version's minor release should be as recent as the old version's)");
+        }
+    }
+
+    private static void reportStep(String line, Consumer<String> progress) {
+        if (line.matches("(Creating dump of database|Restoring database|Linking user).*")) {
+            progress.accept("pg_upgrade: " + line.replaceFirst(" +ok$", ": done"));
         }
     }
 
@@ -124,15 +128,19 @@ record PgUpgrade(
                 .filter(path -> path.startsWith(to) && Files.exists(path))
                 .reduce((first, last) -> last);
         if (file.isPresent()) {
-            try (Stream<String> lines = Files.lines(file.get(), StandardCharsets.ISO_8859_1)) {
-                text = DETAILS.matcher(text).replaceAll("(quoted below)") + " "
-                        + lines.filter(line ->
-                                        file.get().toString().endsWith(".txt") || line.matches(".*(ERROR|FATAL): .*"))
-                                .limit(8)
-                                .collect(Collectors.joining("; "));
-            }
+            text = DETAILS.matcher(text).replaceAll("(quoted below)") + " " + excerptOf(file.get());
         }
         return text.replaceAll("\\s+", " ");
+    }
+
+    /** Returns the first lines of a report, or the first errors of a log. */
+    private static String excerptOf(Path file) throws IOException {
+        boolean isReport = file.toString().endsWith(".txt");
+        try (Stream<String> lines = Files.lines(file, StandardCharsets.ISO_8859_1)) {
+            return lines.filter(line -> isReport || line.matches(".*(ERROR|FATAL): .*"))
+                    .limit(8)
+                    .collect(Collectors.joining("; "));
+        }
     }
 
     Commands.Result run(List<?> command, Consumer<String> onLine) throws PostgresException, InterruptedException {

@@ -11,7 +11,6 @@ import java.util.Deque;
 import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -50,9 +49,10 @@ final class UntrustedCode {
      */
     static void requireNoneInDump(Path dump, List<String> superusers) throws PostgresException, IOException {
         try (Stream<String> lines = Files.lines(dump, StandardCharsets.ISO_8859_1)) {
-            if (!lines.filter(HEADING.asMatchPredicate())
+            boolean superusersOwnAll = lines.filter(HEADING.asMatchPredicate())
                     .map(line -> line.replaceFirst("(?s).*?; Owner: ", ""))
-                    .allMatch(superusers::contains)) {
+                    .allMatch(superusers::contains);
+            if (!superusersOwnAll) {
                 throw found();
             }
         }
@@ -82,7 +82,11 @@ final class UntrustedCode {
             if (databases.isEmpty()) {
                 throw found();
             }
-            databases.stream().filter(known::add).forEach(pending::add);
+            for (String database : databases) {
+                if (known.add(database)) {
+                    pending.add(database);
+                }
+            }
         }
     }
 
@@ -97,9 +101,12 @@ final class UntrustedCode {
                 List.of("sh", "-c", "name=$(printf \"$0.\") && exec \"$@\" -- \"${name%.}\"", octal.toString()));
         command.addAll(server);
         List<String> values = new ArrayList<>();
-        Commands.Result result = runToItsEnd(command, sql + "\n", line -> Optional.of(VALUE.matcher(line))
-                .filter(Matcher::lookingAt)
-                .ifPresent(value -> values.add(value.group(1))));
+        Commands.Result result = runToItsEnd(command, sql + "\n", line -> {
+            Matcher value = VALUE.matcher(line);
+            if (value.lookingAt()) {
+                values.add(value.group(1));
+            }
+        });
         if (!result.isSuccess()) {
             // The output can name databases, and the exception's text goes to the DCS.
             LoggerFactory.getLogger(UntrustedCode.class)
@@ -111,8 +118,8 @@ final class UntrustedCode {
     }
 
     /**
-     * An interrupt would kill the server, and the crash recovery would empty the unlogged tables. It exits after its
-     * input.
+     * Defers an interrupt until the server has exited, which it does at the end of its input. An interrupt would kill
+     * the server, and crash recovery would then empty the unlogged tables.
      */
     private static Commands.Result runToItsEnd(List<String> command, String input, Consumer<String> onLine)
             throws PostgresException, InterruptedException {
@@ -132,6 +139,6 @@ final class UntrustedCode {
 
     private static PostgresException found() {
         return new PostgresException("an ordinary user has just created a function or a domain,"
-                + " whose code would run as a superuser: repeat this command to see who");
+                + " whose code would run as a superuser: repeat this command to see which user");
     }
 }

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import org.pgregent.core.model.GenerationKey;
+import org.pgregent.core.model.GenerationRequest;
 import org.pgregent.core.model.PostgresView.Control;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
@@ -37,7 +38,7 @@ public final class Upgrade {
     private static final String FORMER_CONTROL = "pg_control.former";
     private static final String HIDDEN_SLOTS = "pg_replslot.hidden";
 
-    /** pg_control records most of these, and a standby does not start with less. */
+    /** pg_control records most of these parameters, and a standby does not start with lower values. */
     private static final String CARRIED = """
             SELECT name || '=' || setting FROM pg_settings WHERE name IN ('wal_level', 'wal_log_hints', 'track_commit_timestamp', 'max_connections',
               'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots',
@@ -111,34 +112,41 @@ public final class Upgrade {
 
     void prepare(NewData data, GenerationKey key, boolean isSource, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        prepared = Optional.of(tool(key.request().upgrade().orElseThrow().version(), StateEntry.UPGRADE));
+        GenerationRequest.ToVersion request = key.request().upgrade().orElseThrow();
+        PgUpgrade tool = tool(request.version(), StateEntry.UPGRADE);
+        prepared = Optional.of(tool);
         data.create();
         if (isSource) {
-            List<String> slots = lostSlots().stream()
-                    .filter(slot ->
-                            !key.request().upgrade().orElseThrow().lostSlots().contains(slot))
-                    .toList();
-            if (!slots.isEmpty()) {
-                throw new PostgresException("the logical slots " + slots + " would be lost");
-            }
-            Path wal = data.live().resolve(NewData.WAL);
-            prepared.get()
-                    .initialize(
-                            prepared.get().next(),
-                            data.directory(),
-                            Files.isSymbolicLink(wal)
-                                    ? List.of("--waldir=" + NewData.sibling(NewData.target(wal), NewData.SUFFIX))
-                                    : List.of());
+            requireLostSlotsAccepted(request);
+            tool.initialize(tool.next(), data.directory(), walDirectoryOptions(data));
         }
         if (key.request().holds(files.config().name())) {
             new WayBack(this).recordLibraries();
         }
-        // What is written now need not be while clients wait.
+        // Flushing the data now shortens the time for which clients must wait later.
         sql.checkpoint(Deadline.in(NewData.UNLIMITED));
         NewData.run("sync", "-f", data.directory());
         if (!isSource) {
             new ReplayWait(this).run(progress);
         }
+    }
+
+    private void requireLostSlotsAccepted(GenerationRequest.ToVersion request)
+            throws PostgresException, InterruptedException {
+        List<String> slots = lostSlots().stream()
+                .filter(slot -> !request.lostSlots().contains(slot))
+                .toList();
+        if (!slots.isEmpty()) {
+            throw new PostgresException("the logical slots " + slots + " would be lost");
+        }
+    }
+
+    private static List<String> walDirectoryOptions(NewData data) throws IOException {
+        Path wal = data.live().resolve(NewData.WAL);
+        if (!Files.isSymbolicLink(wal)) {
+            return List.of();
+        }
+        return List.of("--waldir=" + NewData.sibling(NewData.target(wal), NewData.SUFFIX));
     }
 
     /** Converts the stopped primary's data, and returns the files that the standbys have too. */
@@ -148,22 +156,15 @@ public final class Upgrade {
         requireCheckpoint(data, key, "shut down");
         // pg_upgrade starts the former server again, so this is the last moment at which the files equal the standbys'.
         Map<Manifest.Identity, String> shared = Manifest.relations(data.live());
-        for (Path slot : NewData.list(data.live().resolve("pg_replslot"))) {
-            if (key.request()
-                    .upgrade()
-                    .orElseThrow()
-                    .lostSlots()
-                    .contains(slot.getFileName().toString())) {
-                Journal.Verb.MOVE.apply(slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
-            }
-        }
+        GenerationRequest.ToVersion request = key.request().upgrade().orElseThrow();
+        hideLostSlots(data, request);
         // If the upgrade is aborted, the archive and the slots need all WAL that they needed before.
         List<String> options = new ArrayList<>(
                 List.of("--config_file=" + files.conf(), "--archive_command=", "--wal_keep_size=1000TB"));
         if (PgVersions.ofDataDirectory(data.live()) >= 15) {
             options.add("--archive_library=");
         }
-        if (!key.request().upgrade().orElseThrow().trustSchema()) {
+        if (!request.trustSchema()) {
             UntrustedCode.requireNoneInData(programs, data.live(), options);
         }
         try {
@@ -175,6 +176,21 @@ public final class Upgrade {
                     "pg_upgrade has failed; 'regentctl logs " + files.config().name() + "' says why", e);
         }
         repair(data);
+        keepOnlyDatabaseFiles(data);
+        separateNewTablespaces(data);
+        return shared;
+    }
+
+    private static void hideLostSlots(NewData data, GenerationRequest.ToVersion request) throws IOException {
+        for (Path slot : NewData.list(data.live().resolve("pg_replslot"))) {
+            if (request.lostSlots().contains(slot.getFileName().toString())) {
+                Journal.Verb.MOVE.apply(slot, data.live().resolve(HIDDEN_SLOTS).resolve(slot.getFileName()));
+            }
+        }
+    }
+
+    private static void keepOnlyDatabaseFiles(NewData data)
+            throws PostgresException, IOException, InterruptedException {
         for (Path entry : NewData.list(data.directory())) {
             if (!Installation.OF_THE_DATABASE
                     .matcher(entry.getFileName().toString())
@@ -182,6 +198,10 @@ public final class Upgrade {
                 NewData.delete(entry);
             }
         }
+    }
+
+    /** pg_upgrade creates the new files inside each old tablespace. This moves them to a directory next to it. */
+    private static void separateNewTablespaces(NewData data) throws PostgresException, IOException {
         for (Path link : NewData.links(data.directory())) {
             if (!link.endsWith(NewData.WAL)) {
                 Path beside = NewData.sibling(NewData.target(link), NewData.SUFFIX);
@@ -191,10 +211,12 @@ public final class Upgrade {
                 Journal.Verb.LINK.apply(link, beside);
             }
         }
-        return shared;
     }
 
-    /** The gate. A standby that has missed the last WAL would link, start and stream, and have corrupt data. */
+    /**
+     * The gate of the upgrade: this node must have stopped at the primary's shutdown checkpoint. A standby that has
+     * missed the last WAL would start and stream without an error, but its data would be corrupt.
+     */
     void requireCheckpoint(NewData data, GenerationKey key, String state)
             throws PostgresException, InterruptedException {
         Control own = new ControlData(programs, data.live()).read(Deadline.in(TIMEOUT));
@@ -208,18 +230,22 @@ public final class Upgrade {
         }
     }
 
-    /** Completes the gate once the standby has the new control file, and records the state that has passed it. */
+    /**
+     * Requires the same data_checksums as on the primary, once the standby has the new control file. It then saves a
+     * copy of the old control file for {@link #hasRunSinceTheGate}.
+     */
     void requireSameChecksums(NewData data, Programs next) throws PostgresException, IOException, InterruptedException {
-        String line = "Data page checksum version";
-        if (new ControlData(programs, data.live())
-                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
-                        .number(line)
-                != new ControlData(next, data.directory())
-                        .listing(Deadline.in(TIMEOUT), Duration.ZERO)
-                        .number(line)) {
+        if (checksumVersion(programs, data.live()) != checksumVersion(next, data.directory())) {
             throw new PostgresException("data_checksums differs from the primary's");
         }
         Files.copy(data.live().resolve("global/pg_control"), data.directory().resolve(FORMER_CONTROL));
+    }
+
+    private static long checksumVersion(Programs programs, Path dataDir)
+            throws PostgresException, InterruptedException {
+        return new ControlData(programs, dataDir)
+                .listing(Deadline.in(TIMEOUT), Duration.ZERO)
+                .number("Data page checksum version");
     }
 
     /** Whether somebody has started a held standby, which changes the files that the new data shares. */
@@ -230,8 +256,8 @@ public final class Upgrade {
     }
 
     /**
-     * Makes the former data usable again, wherever pg_upgrade was interrupted. That is safe because the new data has
-     * had no client.
+     * Makes the old data directory usable again, wherever pg_upgrade was interrupted. This is safe because no client
+     * has used the new data directory.
      */
     void repair(NewData data) throws PostgresException, IOException, InterruptedException {
         for (Path directory : List.of(data.directory(), data.live())) {
@@ -244,7 +270,7 @@ public final class Upgrade {
             Journal.Verb.MOVE.apply(slot, data.live().resolve("pg_replslot").resolve(slot.getFileName()));
         }
         Files.deleteIfExists(data.live().resolve(HIDDEN_SLOTS));
-        // It has a script that deletes the data directory, which will then have the new data.
+        // pg_upgrade leaves a script here that deletes the old data directory, whose path the new one will take.
         NewData.delete(StateEntry.UPGRADE.in(files.config().directories().stateDir()));
     }
 

@@ -33,7 +33,7 @@ import org.pgregent.pg.process.ServerLog;
  */
 final class UpgradeCheck {
 
-    /** The stops, the transfer and the starts take about this long, beside pg_upgrade. */
+    /** The stops, the transfer and the starts take about this long, in addition to pg_upgrade. */
     private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
 
     private static final String SCHEMA_BYTES = "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT"
@@ -106,7 +106,7 @@ final class UpgradeCheck {
             new ParameterCheck(upgrade.files, tool.next())
                     .errorsInFiles()
                     .forEach(error -> obstacles.add("version " + version + " rejects the configuration (" + error
-                            + "): remove that with 'regentctl edit-config' or"
+                            + "): remove the setting with 'regentctl edit-config' or"
                             + " ALTER SYSTEM RESET, or from the node's files"));
             int before = obstacles.size();
             checkDatabases(tool);
@@ -135,20 +135,7 @@ final class UpgradeCheck {
         }
         obstacles.addAll(new DebianRegistration(config.dataDir(), version).obstacles());
         if (seen.postgres().isPrimary()) {
-            obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
-            lostSlots = upgrade.lostSlots();
-            walRate = Long.parseLong(upgrade.query(WAL_RATE).get(0));
-            if (seen.backup().isPresent()) {
-                notes.add("The agents will take a new full backup."
-                        + " 'regentctl restore' needs the former version's programs for earlier times,"
-                        + " and cannot reach those between the upgrade and that backup.");
-            } else if (!Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE)
-                    .containsAll(upgrade.query("SELECT concat(current_setting('archive_command'),"
-                            + " current_setting('archive_library', true))"))) {
-                notes.add("Timelines begin at 1 again, so your archive needs a place for each version,"
-                        + " such as one with $(cat PG_VERSION) in its path."
-                        + " With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
-            }
+            checkPrimary();
         } else if (!seen.postgres().isStreaming()
                 || !upgrade.query("SHOW recovery_min_apply_delay").contains("0")) {
             lags = true;
@@ -156,6 +143,27 @@ final class UpgradeCheck {
         } else {
             new ReplayWait(upgrade).requireUnpaused();
         }
+    }
+
+    private void checkPrimary() throws PostgresException, InterruptedException {
+        obstacles.addAll(upgrade.query(OBSTACLES_ON_THE_PRIMARY));
+        lostSlots = upgrade.lostSlots();
+        walRate = Long.parseLong(upgrade.query(WAL_RATE).get(0));
+        if (seen.backup().isPresent()) {
+            notes.add("The agents will take a new full backup."
+                    + " 'regentctl restore' needs the old version's programs for earlier times,"
+                    + " and cannot reach the times between the upgrade and that backup.");
+        } else if (hasArchiver()) {
+            notes.add("Timelines begin at 1 again, so your archive needs a place for each version,"
+                    + " such as one with $(cat PG_VERSION) in its path."
+                    + " With pgBackRest, run stanza-upgrade afterwards. Take a new backup.");
+        }
+    }
+
+    private boolean hasArchiver() throws PostgresException, InterruptedException {
+        List<String> archiver = upgrade.query(
+                "SELECT concat(current_setting('archive_command'), current_setting('archive_library', true))");
+        return !Set.of("", "(disabled)", BackupSettings.NO_ARCHIVE).containsAll(archiver);
     }
 
     private void checkDatabases(PgUpgrade tool) throws PostgresException, IOException, InterruptedException {
@@ -168,52 +176,72 @@ final class UpgradeCheck {
                 upgrade.query("SELECT datname FROM pg_database WHERE datallowconn AND datconnlimit <> -2")) {
             libraries.addAll(upgrade.query(
                     database, "SELECT DISTINCT probin FROM pg_proc WHERE probin IS NOT NULL AND oid >= 16384"));
-            List<String> owners = trustsSchema || !seen.postgres().isPrimary()
-                    ? List.of()
-                    : upgrade.query(database, UntrustedCode.OWNERS);
-            if (!owners.isEmpty()) {
-                obstacles.add("any pg_upgrade, and also its rehearsal,"
-                        + " runs functions and domain constraints as a superuser, and "
-                        + owners + " own some in the database " + database
-                        + ": if you trust that code, add --trust-schema");
-            }
             if (seen.postgres().isPrimary()) {
-                upgrade.query(database, NEEDED_LOCKS)
-                        .forEach(locks -> obstacles.add("a dump of the database " + database
-                                + " would use up the server's locks: raise max_locks_per_transaction to " + locks
-                                + ", and run 'regentctl restart --rolling'"));
+                checkCodeOwners(database);
+                checkLocks(database);
             }
             bytes += Long.parseLong(upgrade.query(database, SCHEMA_BYTES).get(0));
-            for (String extension :
-                    upgrade.query(database, "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'")) {
-                notes.add("Extensions keep their versions. Run ALTER EXTENSION ... UPDATE when it suits you.");
-                if (Files.notExists(Path.of(directories.get(1), "extension", extension + ".control"))
-                        && !tool.carried().containsKey("extension_control_path")) {
-                    obstacles.add("the extension " + extension + " is not installed for version " + version
-                            + ": install it, or drop it");
-                }
-            }
-            if (upgrade.query(
-                            database,
-                            "SELECT reltuples > 10000 FROM pg_class WHERE oid = 'pg_largeobject_metadata'::regclass")
-                    .contains("t")) {
-                notes.add("The database " + database
-                        + " has many large objects, which the predicted pause does not include.");
+            checkExtensions(tool, database, directories.get(1));
+            checkLargeObjects(database);
+        }
+        for (String name : libraries) {
+            if (!isLibraryInstalled(tool, name, directories.get(0))) {
+                obstacles.add("the library " + name + " is not installed for version " + version
+                        + ": install it, or remove what uses it");
             }
         }
-        libraries.stream()
-                .filter(name -> Stream.of(tool.carried()
-                                .getOrDefault("dynamic_library_path", "$libdir")
-                                .split(":"))
-                        .map(directory -> (name.contains("/") ? name : directory + "/" + name)
-                                .replace("$libdir", directories.get(0))
-                                .replaceFirst("(\\.so)?$", ".so"))
-                        .noneMatch(file -> Files.isRegularFile(Path.of(file))))
-                .forEach(name -> obstacles.add("the library " + name + " is not installed for version " + version
-                        + ": install it, or remove what uses it"));
         for (Path place : List.of(tool.work(), config.dataDir())) {
             DiskSpace.lackOfRoom(place, 3 * bytes).ifPresent(lack -> obstacles.add(lack + ": free some space"));
         }
+    }
+
+    private void checkCodeOwners(String database) throws PostgresException, InterruptedException {
+        if (trustsSchema) {
+            return;
+        }
+        List<String> owners = upgrade.query(database, UntrustedCode.OWNERS);
+        if (!owners.isEmpty()) {
+            obstacles.add("any pg_upgrade, and also its rehearsal,"
+                    + " runs functions and domain constraints as a superuser, and "
+                    + owners + " own some in the database " + database
+                    + ": if you trust that code, add --trust-schema");
+        }
+    }
+
+    private void checkLocks(String database) throws PostgresException, InterruptedException {
+        upgrade.query(database, NEEDED_LOCKS)
+                .forEach(locks -> obstacles.add("a dump of the database " + database
+                        + " would use up the server's locks: raise max_locks_per_transaction to " + locks
+                        + ", and run 'regentctl restart --rolling'"));
+    }
+
+    private void checkExtensions(PgUpgrade tool, String database, String sharedir)
+            throws PostgresException, InterruptedException {
+        for (String extension :
+                upgrade.query(database, "SELECT extname FROM pg_extension WHERE extname <> 'plpgsql'")) {
+            notes.add("Extensions keep their versions. Run ALTER EXTENSION ... UPDATE when it suits you.");
+            if (Files.notExists(Path.of(sharedir, "extension", extension + ".control"))
+                    && !tool.carried().containsKey("extension_control_path")) {
+                obstacles.add("the extension " + extension + " is not installed for version " + version
+                        + ": install it, or drop it");
+            }
+        }
+    }
+
+    private void checkLargeObjects(String database) throws PostgresException, InterruptedException {
+        String hasMany = "SELECT reltuples > 10000 FROM pg_class WHERE oid = 'pg_largeobject_metadata'::regclass";
+        if (upgrade.query(database, hasMany).contains("t")) {
+            notes.add("The database " + database
+                    + " has many large objects, which the predicted pause does not include.");
+        }
+    }
+
+    private static boolean isLibraryInstalled(PgUpgrade tool, String name, String libdir) {
+        String searchPath = tool.carried().getOrDefault("dynamic_library_path", "$libdir");
+        return Stream.of(searchPath.split(":"))
+                .map(directory -> name.contains("/") ? name : directory + "/" + name)
+                .map(file -> file.replace("$libdir", libdir).replaceFirst("(\\.so)?$", ".so"))
+                .anyMatch(file -> Files.isRegularFile(Path.of(file)));
     }
 
     private void tryOut(PgUpgrade tool, Consumer<String> progress)
@@ -222,37 +250,10 @@ final class UpgradeCheck {
         clear(upgrade);
         try {
             tool.initialize(tool.next(), next, List.of());
-            if (seen.backup().isPresent()
-                    && !tool.run(
-                                    List.of(
-                                            "pgbackrest",
-                                            "--no-config",
-                                            "--stanza=rehearsal",
-                                            "--no-online",
-                                            "--log-level-file=off",
-                                            "--lock-path=" + tool.work(),
-                                            "--repo1-path=" + tool.work(),
-                                            "--pg1-path=" + next,
-                                            "stanza-create"),
-                                    line -> {})
-                            .isSuccess()) {
-                obstacles.add("this pgBackRest does not know version " + version + ": install a later one");
-            }
-            // pgBackRest keeps the versions apart by itself.
-            Optional<String> fetch =
-                    seen.restoreCommand(config).filter(any -> seen.backup().isEmpty());
-            if (fetch.isPresent()
-                    && ArchiveCommand.run(
-                                    fetch.get(),
-                                    next,
-                                    "00000002.history",
-                                    "fetched",
-                                    Deadline.in(Duration.ofMinutes(1)))
-                            .isSuccess()
-                    && !fetch.get().contains("pgbackrest")) {
-                obstacles.add("restore_command would give the new version the former one's timelines,"
-                        + " and no standby would start: remove it for now,"
-                        + " or give each version its own archive, as with $(cat PG_VERSION) in the path");
+            if (seen.backup().isPresent()) {
+                tryPgBackRest(tool, next);
+            } else {
+                tryRestoreCommand(next);
             }
             tryStart(tool, next);
             if (seen.postgres().isPrimary()) {
@@ -263,38 +264,61 @@ final class UpgradeCheck {
         }
     }
 
-    /** Only a start reads pg_hba.conf, the certificates and the libraries, and the next one is after the commit. */
+    private void tryPgBackRest(PgUpgrade tool, Path next) throws PostgresException, InterruptedException {
+        List<String> command = List.of(
+                "pgbackrest",
+                "--no-config",
+                "--stanza=rehearsal",
+                "--no-online",
+                "--log-level-file=off",
+                "--lock-path=" + tool.work(),
+                "--repo1-path=" + tool.work(),
+                "--pg1-path=" + next,
+                "stanza-create");
+        if (!tool.run(command, line -> {}).isSuccess()) {
+            obstacles.add("this pgBackRest does not know version " + version + ": install a later pgBackRest");
+        }
+    }
+
+    private void tryRestoreCommand(Path next) throws PostgresException, InterruptedException {
+        Optional<String> command = seen.restoreCommand(config);
+        if (command.isEmpty()) {
+            return;
+        }
+        Deadline deadline = Deadline.in(Duration.ofMinutes(1));
+        boolean findsOldTimeline = ArchiveCommand.run(command.get(), next, "00000002.history", "fetched", deadline)
+                .isSuccess();
+        // pgBackRest keeps the versions apart by itself.
+        if (findsOldTimeline && !command.get().contains("pgbackrest")) {
+            obstacles.add("restore_command would give the new version the old version's timelines,"
+                    + " and no standby would start: remove it for now,"
+                    + " or give each version its own archive, as with $(cat PG_VERSION) in the path");
+        }
+    }
+
+    /**
+     * Only a running server reads pg_hba.conf, the certificates and the libraries. Without this trial start, the new
+     * version would first read them after the point of no return.
+     */
     private void tryStart(PgUpgrade tool, Path next) throws PostgresException, IOException, InterruptedException {
         StringBuilder text = new StringBuilder();
         tool.carried().forEach((name, value) -> ConfFile.appendLine(text, name, value));
-        upgrade
-                .query("SELECT name || '=' || setting FROM pg_settings WHERE name ~"
-                        + " '^(ssl|hba_file|ident_file)' AND setting <> ''"
-                        + " AND (source <> 'default' OR name ~ '_file$')")
-                .stream()
-                .map(line -> line.split("=", 2))
-                .forEach(pair -> ConfFile.appendLine(
-                        text,
-                        pair[0],
-                        pair[0].matches(".*_(file|dir)")
-                                ? config.dataDir().resolve(pair[1]).toString()
-                                : pair[1]));
+        List<String> settings = upgrade.query("SELECT name || '=' || setting FROM pg_settings WHERE name ~"
+                + " '^(ssl|hba_file|ident_file)' AND setting <> ''"
+                + " AND (source <> 'default' OR name ~ '_file$')");
+        for (String setting : settings) {
+            String[] pair = setting.split("=", 2);
+            boolean isPath = pair[0].matches(".*_(file|dir)");
+            String value = isPath ? config.dataDir().resolve(pair[1]).toString() : pair[1];
+            ConfFile.appendLine(text, pair[0], value);
+        }
         Map.of("listen_addresses", "", "unix_socket_directories", tool.work().toString(), "fsync", "off")
                 .forEach((name, value) -> ConfFile.appendLine(text, name, value));
         Path file = Files.writeString(tool.work().resolve("start.conf"), text);
         Path log = tool.work().resolve("start.log");
-        if (!tool.run(
-                        List.of(
-                                tool.next().find("pg_ctl"),
-                                "start",
-                                "-D",
-                                next,
-                                "-l",
-                                log,
-                                "-o",
-                                BackupSettings.quoted(List.of("--config_file=" + file))),
-                        line -> {})
-                .isSuccess()) {
+        String options = BackupSettings.quoted(List.of("--config_file=" + file));
+        List<Object> start = List.of(tool.next().find("pg_ctl"), "start", "-D", next, "-l", log, "-o", options);
+        if (!tool.run(start, line -> {}).isSuccess()) {
             obstacles.add("version " + version + " does not start with this node's settings: correct them. "
                     + new ServerLog(log, next).tail().replaceFirst(" \\(more in .*", ""));
         }
@@ -319,51 +343,51 @@ final class UpgradeCheck {
         if (!trustsSchema) {
             UntrustedCode.requireNoneInDump(dump, upgrade.query("SELECT rolname FROM pg_roles WHERE rolsuper"));
         }
-        tool.initialize(tool.former(), former.data(), List.of());
-        tool.run(
-                        List.of(
-                                tool.former().find("pg_ctl"),
-                                "start",
-                                "-D",
-                                former.data(),
-                                "-l",
-                                tool.work().resolve("log"),
-                                "-o",
-                                BackupSettings.quoted(former.options()) + " -F"),
-                        line -> {})
-                .orThrow();
-        tool
-                .run(
-                        List.of(
-                                tool.former().find("psql"),
-                                "-Xq",
-                                "-v",
-                                "VERBOSITY=terse",
-                                "-o",
-                                "/dev/null",
-                                "-h",
-                                tool.work(),
-                                "-p",
-                                former.port(),
-                                "-U",
-                                tool.owner(),
-                                "-f",
-                                dump,
-                                "postgres"),
-                        line -> {})
-                .orThrow()
-                .lines()
-                .stream()
-                .filter(line -> line.contains("ERROR:") && !line.endsWith("already exists"))
-                .findFirst()
-                .ifPresent(error ->
-                        notes.add("The rehearsal lacks a part of the schema:" + error.replaceFirst(".*ERROR: ", "")));
-        former.stop("fast");
+        loadSchema(tool, former, dump);
         progress.accept("Rehearsing the upgrade");
         long began = System.nanoTime();
         tool.convert(former.data(), next, List.of(), any -> {});
         pauseSeconds =
                 OTHER_STEPS.plusNanos((System.nanoTime() - began) * 5 / 4).toSeconds() + 1;
+    }
+
+    /** Creates a data directory of the old version, loads the dump into it, and stops its server. */
+    private void loadSchema(PgUpgrade tool, RecoveryServer former, Path dump)
+            throws PostgresException, IOException, InterruptedException {
+        tool.initialize(tool.former(), former.data(), List.of());
+        List<Object> start = List.of(
+                tool.former().find("pg_ctl"),
+                "start",
+                "-D",
+                former.data(),
+                "-l",
+                tool.work().resolve("log"),
+                "-o",
+                BackupSettings.quoted(former.options()) + " -F");
+        tool.run(start, line -> {}).orThrow();
+        List<Object> load = List.of(
+                tool.former().find("psql"),
+                "-Xq",
+                "-v",
+                "VERBOSITY=terse",
+                "-o",
+                "/dev/null",
+                "-h",
+                tool.work(),
+                "-p",
+                former.port(),
+                "-U",
+                tool.owner(),
+                "-f",
+                dump,
+                "postgres");
+        for (String line : tool.run(load, any -> {}).orThrow().lines()) {
+            if (line.contains("ERROR:") && !line.endsWith("already exists")) {
+                notes.add("The rehearsal lacks a part of the schema:" + line.replaceFirst(".*ERROR: ", ""));
+                break;
+            }
+        }
+        former.stop("fast");
     }
 
     private static RecoveryServer server(PgUpgrade tool, String name) {

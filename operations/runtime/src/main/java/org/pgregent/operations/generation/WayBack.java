@@ -96,7 +96,7 @@ record WayBack(Upgrade upgrade) {
         }
         List<String> missing =
                 new ArrayList<>(new ParameterCheck(upgrade.files, upgrade.programs).errors(parameters, Long.MAX_VALUE));
-        // An older agent may have begun the hold.
+        // The file is missing if an older version of the agent began the hold.
         if (Files.exists(libraries())) {
             Files.readAllLines(libraries()).stream()
                     .filter(file -> Files.notExists(Path.of(file)))
@@ -183,7 +183,7 @@ record WayBack(Upgrade upgrade) {
         return new PgProcess(upgrade.programs, data(), work());
     }
 
-    /** It lies beside postgresql.conf, because it includes other files by relative names. */
+    /** The trial's configuration file is next to postgresql.conf, because it includes files by relative names. */
     private Path conf() {
         return upgrade.files.conf().resolveSibling("pgregent.trial");
     }
