@@ -25,6 +25,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
+import org.pgregent.operations.pooler.PoolerAction.Observations;
 import org.pgregent.pg.ServerParts;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PoolerConfig;
@@ -52,9 +53,9 @@ public final class IncludedPooler implements AutoCloseable {
     private static final String NOT_ADMITTED = "28000";
 
     /**
-     * @param problem why it does not serve clients
-     * @param refusedLines the lines of the primary's pg_hba.conf that it cannot enforce
-     * @param state empty unless its console has answered the last check
+     * @param problem why the pooler does not serve clients
+     * @param refusedLines the lines of the primary's pg_hba.conf that the pooler cannot enforce
+     * @param state empty unless PgBouncer's console has answered the last check
      */
     public record Status(int port, Optional<String> problem, List<Integer> refusedLines, Optional<PoolerState> state) {}
 
@@ -122,7 +123,10 @@ public final class IncludedPooler implements AutoCloseable {
         PoolerSettings pooler = PoolerSettings.of(dynamic);
         wanted = Optional.of(
                 new Wanted(pooler, settings.ttl().plus(settings.retryTimeout().multipliedBy(2)), postgres));
-        if (!scheduled && (pooler.enabled() || process.isRunning())) {
+        if (scheduled) {
+            return;
+        }
+        if (pooler.enabled() || process.isRunning()) {
             scheduled = true;
             var unused = thread.scheduleWithFixedDelay(this::check, 0, 1, TimeUnit.SECONDS);
         }
@@ -147,13 +151,13 @@ public final class IncludedPooler implements AutoCloseable {
 
     /** Returns why this node could not run the pooler with these settings. Any thread may call this; it blocks. */
     public Optional<String> obstacle(PoolerSettings settings) throws InterruptedException {
-        boolean hasThePort =
-                status().filter(now -> now.port() == settings.port()).isPresent();
+        Optional<Status> current = status();
+        boolean hasThePort = current.isPresent() && current.get().port() == settings.port();
         Optional<String> unfit = unfitSettings();
-        return unfit.isPresent()
-                ? unfit
-                : obstacle(
-                        program, hasThePort ? List.of() : config.get().network().listen(), settings);
+        if (unfit.isPresent()) {
+            return unfit;
+        }
+        return obstacle(program, hasThePort ? List.of() : config.get().network().listen(), settings);
     }
 
     private Optional<String> unfitSettings() {
@@ -162,11 +166,14 @@ public final class IncludedPooler implements AutoCloseable {
             return Optional.of(
                     files.directory() + " is too long a path for a Unix socket; use a shorter regent.state_dir");
         }
+        boolean verifiesPrimary = options.getOrDefault("sslmode", "").startsWith("verify-");
+        boolean acceptsRisk = "".equals(options.get("require_auth"));
+        if (verifiesPrimary || acceptsRisk) {
+            return Optional.empty();
+        }
         return Optional.of("PgBouncer would give its password to any program at the primary's address;"
-                        + " under postgresql.authentication.replication,"
-                        + " set sslmode: verify-ca and sslrootcert, or accept the risk with require_auth: ''")
-                .filter(any -> !options.getOrDefault("sslmode", "").startsWith("verify-")
-                        && !"".equals(options.get("require_auth")));
+                + " under postgresql.authentication.replication,"
+                + " set sslmode: verify-ca and sslrootcert, or accept the risk with require_auth: ''");
     }
 
     /** Returns why this machine could not run a pooler at these addresses. */
@@ -203,12 +210,10 @@ public final class IncludedPooler implements AutoCloseable {
         Wanted now = wanted.orElseThrow();
         try {
             if (now.settings().enabled()) {
-                keepServing(now);
-            } else {
-                stop();
-                account.close();
-                problem = Optional.of("it is starting");
+                updateRegistration(now.settings());
+                prepareNewPrimary(now.postgres());
             }
+            runNextAction(now, clients.plan());
             failures = 0;
         } catch (PostgresException e) {
             fail(String.valueOf(e.getMessage()));
@@ -236,71 +241,112 @@ public final class IncludedPooler implements AutoCloseable {
         server = Optional.empty();
     }
 
-    private void keepServing(Wanted now) throws PostgresException, IOException, InterruptedException {
-        PoolerConfig.Server console = PoolerConfig.Server.parse(
-                "user=pgbouncer dbname=pgbouncer port=" + now.settings().port(),
+    private PoolerConfig.Server console(PoolerSettings settings) {
+        return PoolerConfig.Server.parse(
+                "user=pgbouncer dbname=pgbouncer port=" + settings.port(),
                 Map.of("host", files.directory().toString()));
-        Optional<PoolerConfig> entry =
-                Optional.of(new PoolerConfig(console, Optional.empty(), Optional.of(files.databases())));
-        clients.include(entry.filter(any -> process.isRunning()));
-        prepareNewPrimary(now.postgres());
-        Optional<PoolerPlan> plan = clients.plan();
-        if (plan.flatMap(PoolerPlan::drain).isPresent() && server.isPresent()) {
-            // The clients wait on purpose, and the drain has its own time limit.
-            process.confirm(now.limit(), server.get());
-            return;
-        }
-        // This must not wait for the primary, because an earlier version of the agent may have left unsafe settings.
-        if (process.isRunning()
-                && !files.isStartupCurrent(
-                        config.get().network().listen(), now.settings().port())) {
+    }
+
+    /** Lets {@link PgClients} manage PgBouncer if it is running, and withdraws it otherwise. */
+    private void updateRegistration(PoolerSettings settings) {
+        PoolerConfig entry = new PoolerConfig(console(settings), Optional.empty(), Optional.of(files.databases()));
+        clients.include(process.isRunning() ? Optional.of(entry) : Optional.empty());
+    }
+
+    private Observations observe(PoolerSettings settings, Optional<PoolerPlan> plan) throws IOException {
+        boolean holdsClients = plan.flatMap(PoolerPlan::drain).isPresent() && server.isPresent();
+        // Reading the file can fail, and that failure must prevent neither a stop nor a confirmation during a drain.
+        boolean mayReadFile = settings.enabled() && !holdsClients;
+        boolean startupOutdated = mayReadFile
+                && process.isRunning()
+                && !files.isStartupCurrent(config.get().network().listen(), settings.port());
+        return Observations.beforeQueries(
+                settings.enabled(),
+                holdsClients,
+                startupOutdated,
+                unfitSettings().isEmpty());
+    }
+
+    private void runNextAction(Wanted now, Optional<PoolerPlan> plan)
+            throws PostgresException, IOException, InterruptedException {
+        Observations seen = observe(now.settings(), plan);
+        if (PoolerAction.next(seen) == PoolerAction.RESTART) {
             LOG.info("Restarting PgBouncer, because settings have changed that it reads only when it starts");
             stop();
+            seen = seen.afterStop(unfitSettings().isEmpty());
         }
-        if (unfitSettings().isPresent()) {
-            throw new PostgresException(unfitSettings().get());
+        switch (PoolerAction.next(seen)) {
+            case STOP -> {
+                stop();
+                account.close();
+                problem = Optional.of("it is starting");
+            }
+            case CONFIRM_ONLY -> process.confirm(now.limit(), server.orElseThrow());
+            case REFUSE_SETTINGS -> throw new PostgresException(unfitSettings().orElseThrow());
+            default -> keepServing(now, plan, seen);
         }
+    }
+
+    /** Runs the queries on which the remaining actions depend, and decides again after each of them. */
+    private void keepServing(Wanted now, Optional<PoolerPlan> plan, Observations beforeQueries)
+            throws PostgresException, IOException, InterruptedException {
         AtomicFiles.createPrivateDirectory(files.directory());
         process.log().truncateIfLarge();
         queryLocalServer(now.postgres());
         // In a paused cluster, a primary keeps running without the leader key.
         lastLeader = plan.flatMap(PoolerPlan::leader).or(() -> lastLeader);
-        if (lastLeader.isEmpty() || tls.isEmpty() && !files.has("tls.ini")) {
+        boolean knowsLeader = lastLeader.isPresent();
+        Observations seen = beforeQueries.withLeaderAndTls(knowsLeader, knowsLeader && knowsTlsSettings());
+        if (PoolerAction.next(seen) == PoolerAction.WAIT) {
             problem = Optional.of("it waits for a leader, or for the first start of this node's PostgreSQL");
             return;
         }
-        Upstream leader = lastLeader.get();
+        Upstream leader = lastLeader.orElseThrow();
         PoolerAccount.Server primary = query(leader);
         if (primary.role().equals("standby") && !plan.orElseThrow().standbyCluster()) {
             throw new PostgresException(leader.name() + " is not a primary");
         }
         write(now.settings(), primary);
-        if (!process.isRunning()) {
+        // The process is observed last, because it may have exited during the queries.
+        if (PoolerAction.next(seen.withRunning(process.isRunning())) == PoolerAction.START) {
             start(now, leader, primary);
-            return;
+        } else {
+            checkAndReload(now, leader, primary);
         }
-        // This also shows that PgBouncer does not hang. Otherwise the script stops it, and it is started again.
-        try (Connection connection = connections.to(console, true, Deadline.in(TIMEOUT));
+    }
+
+    private boolean knowsTlsSettings() {
+        return tls.isPresent() || files.has("tls.ini");
+    }
+
+    private void checkAndReload(Wanted now, Upstream leader, PoolerAccount.Server primary)
+            throws PostgresException, IOException {
+        // If PgBouncer hangs, this check fails. The script then stops PgBouncer, and a later check starts it again.
+        try (Connection connection = connections.to(console(now.settings()), true, Deadline.in(TIMEOUT));
                 Statement statement = connection.createStatement()) {
             if (needsReload) {
                 statement.execute("RELOAD");
             }
             state = Optional.of(PoolerState.read(statement, now.settings()));
-            if (!primary.revokedSessions().isEmpty()
-                    && !server.map(PoolerAccount.Server::revokedSessions)
-                            .equals(Optional.of(primary.revokedSessions()))) {
+            if (hasNewlyRevokedSessions(primary)) {
                 statement.execute("RECONNECT");
             }
         } catch (SQLException e) {
             throw Connections.failure("PgBouncer does not answer or rejects its configuration", e);
         }
         if (DatabasesFile.isOutdated(files.databases(), leader)) {
-            throw new PostgresException("it does not lead to " + leader.name() + " yet");
+            throw new PostgresException("it does not send its clients to " + leader.name() + " yet");
         }
         needsReload = false;
         server = Optional.of(primary);
         process.confirm(now.limit(), primary);
         problem = Optional.empty();
+    }
+
+    private boolean hasNewlyRevokedSessions(PoolerAccount.Server primary) {
+        String known = server.map(PoolerAccount.Server::revokedSessions).orElse("");
+        return !primary.revokedSessions().isEmpty()
+                && !primary.revokedSessions().equals(known);
     }
 
     private void start(Wanted now, Upstream leader, PoolerAccount.Server primary)
@@ -318,21 +364,22 @@ public final class IncludedPooler implements AutoCloseable {
         try {
             return account.query(leader);
         } catch (SQLException e) {
-            // A primary without a free connection still serves those that the pooler has.
-            return server.filter(any -> TOO_MANY_CONNECTIONS.equals(e.getSQLState()))
-                    .orElseThrow(() -> new PostgresException(
-                            "it cannot query " + leader.name() + ": " + Connections.oneLine(e)
-                                    + (NOT_ADMITTED.equals(e.getSQLState())
-                                            ? "; postgresql.pg_hba must admit the clients and " + PoolerAccount.ROLE
-                                                    + " from the nodes' addresses too"
-                                            : ""),
-                            e));
+            // A primary that has reached max_connections still serves the pooler's open connections.
+            if (server.isPresent() && TOO_MANY_CONNECTIONS.equals(e.getSQLState())) {
+                return server.get();
+            }
+            String message = "it cannot query " + leader.name() + ": " + Connections.oneLine(e);
+            if (NOT_ADMITTED.equals(e.getSQLState())) {
+                message += "; postgresql.pg_hba must admit the clients and " + PoolerAccount.ROLE
+                        + " from the nodes' addresses too";
+            }
+            throw new PostgresException(message, e);
         }
     }
 
     /**
-     * The data of a new primary may have the functions of an earlier agent or, after a restore, none. This does not
-     * wait for the end of a drain, because the clients that it holds would then be refused.
+     * Installs the pooler's SQL functions on a new primary, which may have outdated functions or, after a restore,
+     * none. The installation does not wait for the end of a drain, because the waiting clients would then be refused.
      */
     private void prepareNewPrimary(PostgresView postgres) throws InterruptedException {
         boolean isNew = postgres.isPrimary() && !postgres.postmasterId().equals(lastPrimary);
@@ -346,8 +393,7 @@ public final class IncludedPooler implements AutoCloseable {
 
     /** A failure is only logged, because the pooler must also work while this node's own server does not. */
     private void queryLocalServer(PostgresView postgres) throws InterruptedException {
-        if (postgres.probe() != PostgresView.Probe.ANSWERED
-                || tls.isPresent() && failures % FAILURES_BEFORE_WARNING != 2 && !nextLocalQuery.hasPassed()) {
+        if (postgres.probe() != PostgresView.Probe.ANSWERED || !isLocalQueryDue()) {
             return;
         }
         nextLocalQuery = Deadline.in(LOCAL_QUERY_INTERVAL);
@@ -364,13 +410,19 @@ public final class IncludedPooler implements AutoCloseable {
                             row.getString(5)));
                 }
             });
-            if (postgres.isPrimary() && (needsInstall || problem.isPresent())) {
+            boolean mayLackAccount = needsInstall || problem.isPresent();
+            if (postgres.isPrimary() && mayLackAccount) {
                 account.install();
                 needsInstall = false;
             }
         } catch (PostgresException e) {
             LOG.warn("Cannot prepare the pooler: {}", e.getMessage());
         }
+    }
+
+    private boolean isLocalQueryDue() {
+        boolean retriesAfterFailures = failures % FAILURES_BEFORE_WARNING == 2;
+        return tls.isEmpty() || retriesAfterFailures || nextLocalQuery.hasPassed();
     }
 
     private void write(PoolerSettings settings, PoolerAccount.Server primary)
