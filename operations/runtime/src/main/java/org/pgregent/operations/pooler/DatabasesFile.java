@@ -30,7 +30,7 @@ final class DatabasesFile {
 
     private DatabasesFile() {}
 
-    /** A file that is being written may be incomplete, so it does not count. One that cannot be read does. */
+    /** An unreadable file counts as outdated. A file that was just modified does not, as it may be incomplete. */
     static boolean isOutdated(Path file, Upstream primary) {
         try {
             String text = Files.readString(file, StandardCharsets.ISO_8859_1);
@@ -87,16 +87,13 @@ final class DatabasesFile {
         boolean inDatabases = true;
         boolean found = false;
         for (String line : text.lines().toList()) {
-            inDatabases = line.strip().startsWith("[") ? line.strip().equals("[databases]") : inDatabases;
+            if (line.strip().startsWith("[")) {
+                inDatabases = line.strip().equals("[databases]");
+            }
             Matcher entry = ENTRY.matcher(line);
             if (inDatabases && entry.matches()) {
                 found = true;
-                String others = PARAMETER
-                        .matcher(entry.group(2))
-                        .replaceAll(parameter -> parameter.group(1).matches("host|port")
-                                ? ""
-                                : Matcher.quoteReplacement(
-                                        " " + parameter.group().strip()));
+                String others = withoutAddress(entry.group(2));
                 result.append(entry.group(1)).append(" = ").append(address).append(others);
             } else {
                 result.append(line);
@@ -104,5 +101,14 @@ final class DatabasesFile {
             result.append('\n');
         }
         return found ? result.toString() : result + "[databases]\n* = " + address + "\n";
+    }
+
+    private static String withoutAddress(String parameters) {
+        return PARAMETER.matcher(parameters).replaceAll(parameter -> {
+            boolean isAddress = parameter.group(1).matches("host|port");
+            return isAddress
+                    ? ""
+                    : Matcher.quoteReplacement(" " + parameter.group().strip());
+        });
     }
 }

@@ -126,7 +126,7 @@ final class PgBouncer implements AutoCloseable {
                 break;
             }
         }
-        return wanted.filter(any -> !closed);
+        return closed ? Optional.empty() : wanted;
     }
 
     private void run() {
@@ -157,49 +157,58 @@ final class PgBouncer implements AutoCloseable {
     private boolean isFileOutdated(PoolerPlan plan) {
         return plan.drain().isEmpty()
                 && !plan.members().isEmpty()
-                && config.databasesFile()
-                        .flatMap(file -> plan.leader().filter(leader -> DatabasesFile.isOutdated(file, leader)))
-                        .isPresent();
+                && config.databasesFile().isPresent()
+                && plan.leader().isPresent()
+                && DatabasesFile.isOutdated(
+                        config.databasesFile().get(), plan.leader().get());
     }
 
     /** Returns whether the pooler is now in the planned state. */
     private boolean attempt(PoolerPlan plan) throws InterruptedException {
         boolean draining = plan.pausesFor().isPresent();
-        Optional<Upstream> newLeader = plan.leader()
-                .filter(leader -> !draining && (needsReload || !plan.leader().equals(directedTo)));
+        boolean needsRedirect = needsReload || !plan.leader().equals(directedTo);
+        Optional<Upstream> newLeader = !draining && needsRedirect ? plan.leader() : Optional.empty();
         boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
         if (untested && state.paused() && plan.hasSuccessor() && newLeader.isPresent()) {
             // After the promotion, this write would wait for the disk behind a checkpoint.
             needsReload = true;
             writeFile(newLeader.get()).ifPresent(this::warn);
         }
-        if (untested && (state.paused() || newLeader.isPresent()) && !awaitLeader(plan)) {
+        boolean opensNewConnections = state.paused() || newLeader.isPresent();
+        if (untested && opensNewConnections && !awaitLeader(plan)) {
             return false;
         }
         tested = Optional.of(plan);
-        Optional<String> fileProblem = newLeader.map(this::writeFile).orElseGet(this::fileProblem);
+        Optional<String> fileProblem = newLeader.isPresent() ? writeFile(newLeader.get()) : fileProblem();
         fileProblem.ifPresent(this::warn);
         // A pooler that could not follow the next leader must not confirm a drain.
         if (draining && fileProblem.isPresent()) {
             return false;
         }
         try {
-            send(plan, newLeader.filter(any -> fileProblem.isEmpty()));
+            send(plan, fileProblem.isEmpty() ? newLeader : Optional.empty());
         } catch (SQLException e) {
             if (isCurrent(Optional.of(plan)) && fileProblem.isEmpty()) {
                 warn(failure(e));
             }
-            if (!draining) {
-                // The agent's exit waits while the pooler is paused, so give up on that after a few attempts.
-                report(Optional.empty(), state.paused() && ++failedResumes < RESUMES_BEFORE_EXIT);
-            } else if (isUnreachable(e)) {
-                // A pooler that cannot be reached serves no clients, so it must not hold up a switchover.
-                report(plan.drain(), state.paused());
-            }
+            reportFailedAttempt(plan, e);
             return false;
         }
         lastWarning = fileProblem.orElse("");
         return fileProblem.isEmpty();
+    }
+
+    private void reportFailedAttempt(PoolerPlan plan, SQLException e) {
+        if (plan.pausesFor().isEmpty()) {
+            // The agent does not exit while a pooler counts as paused, so the pause is forgotten after a few attempts.
+            if (state.paused()) {
+                failedResumes++;
+            }
+            report(Optional.empty(), state.paused() && failedResumes < RESUMES_BEFORE_EXIT);
+        } else if (isUnreachable(e)) {
+            // A pooler that cannot be reached serves no clients, so it must not hold up a switchover.
+            report(plan.drain(), state.paused());
+        }
     }
 
     /** Keeps the connection from PAUSE to RESUME, because a login in between would prolong the clients' wait. */
@@ -249,7 +258,7 @@ final class PgBouncer implements AutoCloseable {
     private void pause(PoolerPlan plan, Connection console, Statement statement)
             throws SQLException, InterruptedException {
         Connections.limit(console, Deadline.in(LOGIN_TIMEOUT));
-        // A login may hang, and most of the time is for the running transactions.
+        // A login may hang, so most of the drain's time is reserved for the running transactions.
         awaitLogins(statement, drainTimeout.get().dividedBy(4));
         synchronized (this) {
             if (!isCurrent(Optional.of(plan))) {
@@ -305,7 +314,7 @@ final class PgBouncer implements AutoCloseable {
                 directedTo = newLeader;
                 needsReload = false;
             } else if (state.drainedFor().isPresent()) {
-                // The same server may be back with another version, and PgBouncer would announce the former one.
+                // The same server may be back with another version, and PgBouncer would report the old version.
                 statement.execute("RECONNECT");
             }
         } finally {
@@ -377,23 +386,27 @@ final class PgBouncer implements AutoCloseable {
         }
         for (int inARow = 0; inARow < needed; ) {
             Optional<String> failure = testLogin(plan, config.target());
-            inARow = failure.isEmpty() ? inARow + 1 : 0;
-            // These waits need no limit of their own: a drain expires, and a leader that is not promoted gives up its
-            // key.
-            boolean promoting = plan.hasSuccessor()
-                    || config.target().isEmpty()
-                            && !plan.members().isEmpty()
-                            && failure.filter(why -> why.endsWith(READ_ONLY)).isPresent();
-            if (failure.isPresent() && !promoting && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
+            if (failure.isEmpty()) {
+                inARow++;
+                continue;
+            }
+            inARow = 0;
+            if (!awaitsPromotion(plan, failure.get()) && System.nanoTime() - began > TEST_LOGINS_MAX.toNanos()) {
                 warn("going on without a successful test login for pooler " + config.console() + ": " + failure.get());
                 return true;
             }
-            if (failure.isPresent()
-                    && !awaitChange(Optional.of(plan), POLL_MILLIS).equals(Optional.of(plan))) {
+            if (!awaitChange(Optional.of(plan), POLL_MILLIS).equals(Optional.of(plan))) {
                 return false;
             }
         }
         return true;
+    }
+
+    /** This wait needs no time limit: a drain expires, and a leader that is not promoted releases the leader key. */
+    private boolean awaitsPromotion(PoolerPlan plan, String loginFailure) {
+        boolean leaderIsReadOnly =
+                config.target().isEmpty() && !plan.members().isEmpty() && loginFailure.endsWith(READ_ONLY);
+        return plan.hasSuccessor() || leaderIsReadOnly;
     }
 
     private Optional<String> testLogin(PoolerPlan plan, Optional<PoolerConfig.Server> balancer) {
@@ -412,7 +425,7 @@ final class PgBouncer implements AutoCloseable {
             // A session survives the promotion, and further logins would slow that down. Through a load balancer,
             // however, this session may have reached any server.
             while (!writable
-                    && (plan.hasSuccessor() || !deadline.hasPassed())
+                    && mayKeepWaiting(plan, deadline)
                     && !plan.standbyCluster()
                     && balancer.isEmpty()
                     && isCurrent(Optional.of(plan))) {
@@ -427,16 +440,26 @@ final class PgBouncer implements AutoCloseable {
         }
     }
 
+    private static boolean mayKeepWaiting(PoolerPlan plan, Deadline deadline) {
+        return plan.hasSuccessor() || !deadline.hasPassed();
+    }
+
     private static boolean isWritable(Statement statement) throws SQLException {
         return "off".equals(LocalSql.text(statement, "SHOW transaction_read_only"));
     }
 
     /** Returns why a drain would not protect this pooler's clients, if there is a reason. */
     Optional<String> problem() {
-        return fileProblem().or(this::consoleProblem).or(() -> wanted().filter(
-                        plan -> plan.leader().isPresent() && !plan.hasSuccessor())
-                .flatMap(plan -> testLogin(plan, config.target()))
-                .map(why -> "the test login for pooler " + config.console() + " fails: " + why));
+        Optional<String> problem = fileProblem().or(this::consoleProblem);
+        if (problem.isPresent()) {
+            return problem;
+        }
+        Optional<PoolerPlan> plan = wanted();
+        if (plan.isEmpty() || plan.get().leader().isEmpty() || plan.get().hasSuccessor()) {
+            return Optional.empty();
+        }
+        return testLogin(plan.get(), config.target())
+                .map(why -> "the test login for pooler " + config.console() + " fails: " + why);
     }
 
     private synchronized Optional<PoolerPlan> wanted() {
@@ -502,18 +525,17 @@ final class PgBouncer implements AutoCloseable {
         Throwable cause = e.getCause();
         boolean connectTimedOut = cause instanceof SocketTimeoutException
                 && !String.valueOf(cause.getMessage()).startsWith("Read");
-        return "08001".equals(e.getSQLState())
-                && (cause instanceof SocketException || cause instanceof UnknownHostException || connectTimedOut);
+        boolean networkFailed =
+                cause instanceof SocketException || cause instanceof UnknownHostException || connectTimedOut;
+        return "08001".equals(e.getSQLState()) && networkFailed;
     }
 
     private String failure(SQLException e) {
-        return "cannot use the console of pooler %s: %s%s"
-                .formatted(
-                        config.console(),
-                        Connections.oneLine(e),
-                        e.getCause() instanceof IOException || isRefusedCommand(e)
-                                ? ""
-                                : ". Check the password in regent.poolers, and admin_users in pgbouncer.ini");
+        String message = "cannot use the console of pooler %s: %s".formatted(config.console(), Connections.oneLine(e));
+        if (e.getCause() instanceof IOException || isRefusedCommand(e)) {
+            return message;
+        }
+        return message + ". Check the password in regent.poolers, and admin_users in pgbouncer.ini";
     }
 
     private void warn(String text) {

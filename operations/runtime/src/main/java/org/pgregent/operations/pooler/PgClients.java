@@ -109,10 +109,13 @@ public final class PgClients implements Clients, AutoCloseable {
 
     @Override
     public Optional<ClientsView.Poolers> poolers() {
-        return all().stream()
-                .map(PgBouncer::state)
-                .reduce((a, b) -> new ClientsView.Poolers(
-                        a.drainedFor().filter(any -> a.drainedFor().equals(b.drainedFor())), a.paused() || b.paused()));
+        return all().stream().map(PgBouncer::state).reduce(PgClients::combine);
+    }
+
+    /** The poolers count as drained only if all have completed the same drain, and as paused if any is paused. */
+    private static ClientsView.Poolers combine(ClientsView.Poolers a, ClientsView.Poolers b) {
+        Optional<String> drainedFor = a.drainedFor().equals(b.drainedFor()) ? a.drainedFor() : Optional.empty();
+        return new ClientsView.Poolers(drainedFor, a.paused() || b.paused());
     }
 
     @Override

@@ -33,7 +33,8 @@ final class PoolerAccount implements AutoCloseable {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
-    /** @param role "primary" or "standby"
+    /**
+     * @param role "primary" or "standby"
      * @param digest changes with the server's pg_hba.conf
      * @param rules empty if that file has an error, so that PostgreSQL keeps the previous rules too
      * @param memberships changes with the members of any group
@@ -112,9 +113,9 @@ final class PoolerAccount implements AutoCloseable {
             String digest = row.getString(2);
             String memberships = row.getString(3);
             String revoked = row.getString(4);
-            boolean same = last.filter(known -> known.digest().equals(digest)).isPresent();
-            last = Optional.of(
-                    new Server(role, digest, same ? last.get().rules() : rules(statement), memberships, revoked));
+            boolean unchanged = last.isPresent() && last.get().digest().equals(digest);
+            Optional<PoolerRules> rules = unchanged ? last.get().rules() : rules(statement);
+            last = Optional.of(new Server(role, digest, rules, memberships, revoked));
             return last.get();
         } catch (SQLException e) {
             close();

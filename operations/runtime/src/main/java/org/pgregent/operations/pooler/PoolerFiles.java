@@ -5,7 +5,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
@@ -95,19 +94,21 @@ record PoolerFiles(Path directory) {
     }
 
     /**
-     * PostgreSQL keeps its rules if pg_hba.conf has an error. So can the pooler, but only while the groups are
-     * unchanged.
+     * If pg_hba.conf has an error, PostgreSQL keeps its previous rules. The pooler does the same, but only while the
+     * role memberships are unchanged.
      */
     boolean writeRules(PoolerAccount.Server primary) throws IOException, PostgresException {
         String header = "# memberships " + primary.memberships() + "\n";
-        if (primary.rules().isEmpty()
-                && !(has("hba.conf")
-                        && Files.readString(directory.resolve("hba.conf")).startsWith(header))) {
+        if (primary.rules().isPresent()) {
+            return write("hba.conf", header + primary.rules().get().text());
+        }
+        boolean canKeepRules = has("hba.conf")
+                && Files.readString(directory.resolve("hba.conf")).startsWith(header);
+        if (!canKeepRules) {
             throw new PostgresException(
                     "the primary's pg_hba.conf has an error, which the view pg_hba_file_rules shows");
         }
-        return primary.rules().isPresent()
-                && write("hba.conf", header + primary.rules().get().text());
+        return false;
     }
 
     boolean writePassword(String password) throws IOException {
@@ -116,16 +117,14 @@ record PoolerFiles(Path directory) {
 
     /** As in PostgreSQL, it is the rules that decide whether a client must use TLS. */
     boolean writeTls(Tls tls) throws IOException {
-        return write(
-                "tls.ini",
-                !tls.on()
-                        ? "client_tls_sslmode = disable\n"
-                        : "client_tls_sslmode = allow\nclient_tls_protocols = %s\nclient_tls_ciphers = %s\n"
-                                        .formatted(
-                                                tls.oldestProtocol().equals("TLSv1.3") ? "tlsv1.3" : "secure",
-                                                tls.ciphers())
-                                + file("client_tls_cert_file", tls.certificate())
-                                + file("client_tls_key_file", tls.key()));
+        if (!tls.on()) {
+            return write("tls.ini", "client_tls_sslmode = disable\n");
+        }
+        String protocols = tls.oldestProtocol().equals("TLSv1.3") ? "tlsv1.3" : "secure";
+        String settings = "client_tls_sslmode = allow\nclient_tls_protocols = %s\nclient_tls_ciphers = %s\n"
+                .formatted(protocols, tls.ciphers());
+        String keyPair = file("client_tls_cert_file", tls.certificate()) + file("client_tls_key_file", tls.key());
+        return write("tls.ini", settings + keyPair);
     }
 
     /** @param replication the libpq options with which the standbys verify the primary */
@@ -133,9 +132,10 @@ record PoolerFiles(Path directory) {
         StringBuilder text = new StringBuilder(
                 MAIN + "server_tls_sslmode = " + replication.getOrDefault("sslmode", "prefer") + "\n");
         text.append("auth_query = " + AuthQuery.TEXT + "\n");
-        Optional.ofNullable(replication.get("sslrootcert"))
-                .filter(ca -> !ca.equals("system"))
-                .ifPresent(ca -> text.append(file("server_tls_ca_file", Path.of(ca))));
+        String ca = replication.get("sslrootcert");
+        if (ca != null && !ca.equals("system")) {
+            text.append(file("server_tls_ca_file", Path.of(ca)));
+        }
         settings.parameters().forEach((name, value) -> text.append(name + " = " + value + "\n"));
         return write("pgbouncer.ini", text.toString());
     }

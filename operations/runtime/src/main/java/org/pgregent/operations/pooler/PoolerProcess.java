@@ -37,18 +37,10 @@ final class PoolerProcess {
         this.log = new ServerLog(directory.resolve("pgbouncer.log"), directory);
     }
 
-    /** Returns the configured or the installed PgBouncer, and throws if there is none that will do. */
+    /** Returns the configured or the installed PgBouncer, and throws if it is missing or too old. */
     static Path program(Optional<Path> configured, PgBouncerVersion minimum)
             throws PostgresException, InterruptedException {
-        Path program = configured
-                .map(Stream::of)
-                .orElseGet(() -> Stream.of((System.getenv("PATH") + ":/usr/sbin").split(":"))
-                        .map(entry -> Path.of(entry, "pgbouncer")))
-                .filter(file -> file.isAbsolute() && Files.isExecutable(file))
-                .findFirst()
-                .orElseThrow(() -> new PostgresException(configured
-                        .map(file -> "regent.pgbouncer names " + file + ", which is not a program")
-                        .orElse("PgBouncer is not installed; on Debian, install the package pgbouncer")));
+        Path program = find(configured);
         Commands.Result result = Commands.runChildless(
                         List.of(program.toString(), "--version"), Deadline.in(Duration.ofSeconds(10)))
                 .orThrow();
@@ -67,6 +59,25 @@ final class PoolerProcess {
                     + " to 'regent init --pooler' or 'regentctl pooler enable'");
         }
         return program;
+    }
+
+    private static Path find(Optional<Path> configured) throws PostgresException {
+        if (configured.isPresent()) {
+            if (!isProgram(configured.get())) {
+                throw new PostgresException("regent.pgbouncer names " + configured.get() + ", which is not a program");
+            }
+            return configured.get();
+        }
+        return Stream.of((System.getenv("PATH") + ":/usr/sbin").split(":"))
+                .map(entry -> Path.of(entry, "pgbouncer"))
+                .filter(PoolerProcess::isProgram)
+                .findFirst()
+                .orElseThrow(() ->
+                        new PostgresException("PgBouncer is not installed; on Debian, install the package pgbouncer"));
+    }
+
+    private static boolean isProgram(Path file) {
+        return file.isAbsolute() && Files.isExecutable(file);
     }
 
     static String resource(String name) {

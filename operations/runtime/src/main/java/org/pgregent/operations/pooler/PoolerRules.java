@@ -66,19 +66,21 @@ record PoolerRules(String text, List<Integer> refused) {
             boolean exact = knowsAddress
                     && databases.stream().allMatch(DATABASE.asMatchPredicate())
                     && rule.users().stream().allMatch(USER.asMatchPredicate());
-            if (!exact || !admits && !rule.method().equals("reject")) {
+            boolean knowsMethod = admits || rule.method().equals("reject");
+            if (!exact || !knowsMethod) {
                 refused.add(rule.line());
             }
             // The clients that this line no longer matches must not get a weaker method from a later one.
             needsScram |= !exact && rule.method().equals(SCRAM);
-            String method = !admits ? "reject" : needsScram || rule.method().equals(SCRAM) ? SCRAM : "md5";
+            String method = admits ? passwordMethod(rule, needsScram) : "reject";
             String inDatabases = field(databases, DATABASE, Set.of("all", "sameuser"), admits);
             List<String> named = rule.users().stream()
                     .filter(name -> !name.equals(UNNAMEABLE_ROLES))
                     .toList();
             String users = field(named, USER, Set.of("all"), admits);
             boolean matchesNobody = inDatabases.isEmpty() || users.isEmpty();
-            if (matchesNobody || (admits && !knowsAddress)) {
+            boolean admitsUnknownAddress = admits && !knowsAddress;
+            if (matchesNobody || admitsUnknownAddress) {
                 continue;
             }
             for (String network : isNetwork ? List.of(rule.network()) : List.of("0.0.0.0/0", "::/0")) {
@@ -89,13 +91,18 @@ record PoolerRules(String text, List<Integer> refused) {
         return new PoolerRules(text.toString(), refused);
     }
 
+    private static String passwordMethod(Rule rule, boolean needsScram) {
+        return needsScram || rule.method().equals(SCRAM) ? SCRAM : "md5";
+    }
+
     /** A name that cannot be translated matches nobody in a line that admits, and everybody in one that rejects. */
     private static String field(List<String> names, Pattern translatable, Set<String> keywords, boolean admits) {
-        return !admits && !names.stream().allMatch(translatable.asMatchPredicate())
-                ? "all"
-                : names.stream()
-                        .filter(translatable.asMatchPredicate())
-                        .map(name -> keywords.contains(name) ? name : '"' + name.replace("\"", "\"\"") + '"')
-                        .collect(Collectors.joining(","));
+        if (!admits && !names.stream().allMatch(translatable.asMatchPredicate())) {
+            return "all";
+        }
+        return names.stream()
+                .filter(translatable.asMatchPredicate())
+                .map(name -> keywords.contains(name) ? name : '"' + name.replace("\"", "\"\"") + '"')
+                .collect(Collectors.joining(","));
     }
 }
