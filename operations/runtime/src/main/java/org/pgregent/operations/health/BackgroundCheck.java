@@ -40,9 +40,10 @@ final class BackgroundCheck<T> {
         this.unfinished = unfinished;
     }
 
-    /** Starts the check, unless it is running or has started within that time. */
+    /** Starts the check, unless it is running or has started within {@code ageMax}. */
     synchronized CompletableFuture<T> result(Duration ageMax) {
-        if (run.isEmpty() || run.get().isDone() && System.nanoTime() - startNanos > ageMax.toNanos()) {
+        boolean outdated = run.isPresent() && run.get().isDone() && System.nanoTime() - startNanos > ageMax.toNanos();
+        if (run.isEmpty() || outdated) {
             startNanos = System.nanoTime();
             run = Optional.of(CompletableFuture.supplyAsync(this::check, THREADS));
         }

@@ -18,12 +18,13 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
     private static final String BACK_UP = "Run 'regentctl backup now'";
 
     String summary() {
-        return status.settings().isEmpty()
-                ? archives ? "WAL is archived" : "none"
-                : status.latest().map(time -> "taken " + ago(time)).orElse("none yet")
-                        + status.drill()
-                                .map(time -> ", restored in a drill " + ago(time))
-                                .orElse("");
+        if (status.settings().isEmpty()) {
+            return archives ? "WAL is archived" : "none";
+        }
+        String backup = status.latest().map(time -> "taken " + ago(time)).orElse("none yet");
+        String drill =
+                status.drill().map(time -> ", restored in a drill " + ago(time)).orElse("");
+        return backup + drill;
     }
 
     List<Finding> findings() {
@@ -99,33 +100,42 @@ record BackupChecks(BackupStatus status, boolean archives, Instant now) {
     }
 
     private Optional<Finding> backup() {
-        return status.error()
-                .map(why -> warning(
-                        Check.BACKUP, "Backups fail: " + why, "Remove that cause, and run 'regentctl backup now'"))
-                .or(() -> status.latest()
-                        .filter(time -> time.plus(AGE_MAX).isBefore(now))
-                        .map(time -> warning(Check.BACKUP, "The latest backup was taken " + ago(time), BACK_UP)))
-                .or(() -> Optional.of(warning(Check.BACKUP, "There is no backup yet", BACK_UP))
-                        .filter(any -> status.latest().isEmpty() && !status.busy()));
+        if (status.error().isPresent()) {
+            return Optional.of(warning(
+                    Check.BACKUP,
+                    "Backups fail: " + status.error().get(),
+                    "Remove that cause, and run 'regentctl backup now'"));
+        }
+        Optional<Instant> latest = status.latest();
+        if (latest.isPresent() && latest.get().plus(AGE_MAX).isBefore(now)) {
+            return Optional.of(warning(Check.BACKUP, "The latest backup was taken " + ago(latest.get()), BACK_UP));
+        }
+        if (latest.isEmpty() && !status.busy()) {
+            return Optional.of(warning(Check.BACKUP, "There is no backup yet", BACK_UP));
+        }
+        return Optional.empty();
     }
 
     private Optional<Finding> drill() {
         if (!status.settings().orElseThrow().trusted()) {
             return Optional.empty();
         }
+        if (status.drillFailed()) {
+            return Optional.of(warning(
+                    Check.BACKUP, "The last restore drill has failed", "Run 'regentctl backup verify' to see why"));
+        }
         int days = status.settings().orElseThrow().drillDays();
-        return status.drillFailed()
-                ? Optional.of(warning(
-                        Check.BACKUP, "The last restore drill has failed", "Run 'regentctl backup verify' to see why"))
-                : Optional.of(Finding.notice(
-                                Check.BACKUP,
-                                "No recent drill has shown that the backups can be restored",
-                                "Run 'regentctl backup verify'"))
-                        .filter(any -> days > 0
-                                && status.drill()
-                                        .filter(time -> time.plus(Duration.ofDays(days + 1L))
-                                                .isAfter(now))
-                                        .isEmpty());
+        if (days <= 0 || hasDrillWithin(Duration.ofDays(days + 1L))) {
+            return Optional.empty();
+        }
+        return Optional.of(Finding.notice(
+                Check.BACKUP,
+                "No recent drill has shown that the backups can be restored",
+                "Run 'regentctl backup verify'"));
+    }
+
+    private boolean hasDrillWithin(Duration age) {
+        return status.drill().isPresent() && status.drill().get().plus(age).isAfter(now);
     }
 
     private String ago(Instant time) {

@@ -39,11 +39,15 @@ final class CertificateChecks {
                 .filter(server -> !server.embedded())
                 .flatMap(server -> server.certificate().stream())
                 .filter(certificate -> Renewal.hasFailed(certificate, now))
-                .flatMap(certificate -> Stream.of(owner(certificate))
-                        .filter(node -> cluster.members().stream()
-                                .noneMatch(member -> member.name().value().equals(node)))
-                        .map(node -> notRenewed("of " + node, certificate, now, "on a database node, and then there")))
+                .filter(certificate -> !isMember(owner(certificate), cluster))
+                .map(certificate ->
+                        notRenewed("of " + owner(certificate), certificate, now, "on a database node, and then there"))
                 .toList();
+    }
+
+    private static boolean isMember(String node, ClusterView cluster) {
+        return cluster.members().stream()
+                .anyMatch(member -> member.name().value().equals(node));
     }
 
     static String owner(X509Certificate certificate) {
@@ -96,16 +100,24 @@ final class CertificateChecks {
 
     /** Returns the certificate files of all sections. Some DCS sections also accept other values under these keys. */
     static Stream<Path> certificateFiles(Map<?, ?> section) {
-        return section.entrySet().stream()
-                .flatMap(entry -> entry.getValue() instanceof Map<?, ?> nested
-                        ? certificateFiles(nested)
-                        : entry.getValue() instanceof String file
-                                        && CERTIFICATE_KEYS.contains(String.valueOf(entry.getKey()))
-                                ? Stream.of(Path.of(file)).filter(Files::isRegularFile)
-                                : Stream.empty());
+        return section.entrySet().stream().flatMap(CertificateChecks::certificateFilesOf);
     }
 
-    /** Checks the first certificate of a chain, or the latest one of a file of CAs, which may keep expired ones. */
+    private static Stream<Path> certificateFilesOf(Map.Entry<?, ?> entry) {
+        if (entry.getValue() instanceof Map<?, ?> nested) {
+            return certificateFiles(nested);
+        }
+        if (entry.getValue() instanceof String name && CERTIFICATE_KEYS.contains(String.valueOf(entry.getKey()))) {
+            Path file = Path.of(name);
+            return Files.isRegularFile(file) ? Stream.of(file) : Stream.empty();
+        }
+        return Stream.empty();
+    }
+
+    /**
+     * Checks the first certificate of a chain. A CA file may still contain expired certificates, so there the
+     * certificate that expires last is checked.
+     */
     static Optional<Finding> certificate(NodeName name, Path file, Instant now) {
         try {
             List<X509Certificate> all = PemFile.read(file).certificates();
@@ -118,15 +130,16 @@ final class CertificateChecks {
                     .max(Comparator.naturalOrder())
                     .orElseThrow();
             long days = Duration.between(now, expiry).toDays();
-            return days >= CERTIFICATE_WARNING_DAYS
-                    ? Optional.empty()
-                    : Optional.of(new Finding(
-                            Check.CERTIFICATE,
-                            days < CERTIFICATE_CRITICAL_DAYS,
-                            "The certificate %s on %s %s at %s"
-                                    .formatted(file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
-                            "Replace it and run 'regentctl reload',"
-                                    + " or if it is the CA of 'regent init', run 'regent rotate'"));
+            if (days >= CERTIFICATE_WARNING_DAYS) {
+                return Optional.empty();
+            }
+            return Optional.of(new Finding(
+                    Check.CERTIFICATE,
+                    days < CERTIFICATE_CRITICAL_DAYS,
+                    "The certificate %s on %s %s at %s"
+                            .formatted(file, name, expiry.isBefore(now) ? "expired" : "expires", expiry),
+                    "Replace it and run 'regentctl reload',"
+                            + " or if it is the CA of 'regent init', run 'regent rotate'"));
         } catch (IOException e) {
             return Optional.of(warning(
                     Check.CERTIFICATE,

@@ -22,6 +22,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.StandbyCluster;
 import org.pgregent.core.model.SyncSettings;
+import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.operations.health.Finding.Check;
 import org.pgregent.pg.observe.CommitProbe.State;
 
@@ -30,7 +31,7 @@ final class ClusterChecks {
 
     private static final Duration CLOCK_OFFSET_MAX = Duration.ofSeconds(5);
 
-    /** While no node commits, these findings are mere effects. */
+    /** During an outage, these findings are only its consequences, so they are not reported. */
     private static final Set<Check> EFFECTS_OF_AN_OUTAGE = EnumSet.of(
             Check.AGENT, Check.REPLICATION, Check.LAG, Check.POOLER, Check.LOGIN, Check.WRAPAROUND, Check.BACKUP);
 
@@ -50,22 +51,8 @@ final class ClusterChecks {
             findings.addAll(new GenerationChecks(survey).findings());
             findings.addAll(survey.hasDcs() ? members() : List.of(dcs(survey, false)));
         }
-        Set<String> explained = findings.stream()
-                .map(Finding::about)
-                .filter(name -> !name.isEmpty())
-                .map(name -> NodeName.describing(name).slotName())
-                .collect(Collectors.toSet());
-        survey.reports().values().stream()
-                .flatMap(report -> report.findings().stream())
-                .filter(finding -> finding.about().isEmpty()
-                        || !explained.contains(
-                                NodeName.describing(finding.about()).slotName()))
-                .filter(finding -> !down || !EFFECTS_OF_AN_OUTAGE.contains(finding.check()))
-                .forEach(findings::add);
-        if (!down
-                && findings.stream()
-                        .allMatch(finding -> finding.severity() == HealthProblem.Severity.NOTICE
-                                || finding.check().compareTo(Check.FAILOVER) > 0)) {
+        findings.addAll(reportedByNodes(findings, down));
+        if (!down && findings.stream().noneMatch(ClusterChecks::affectsFailover)) {
             withoutSynchronousStandby().or(Forecast.of(survey)::finding).ifPresent(findings::add);
         }
         if (survey.serving().size() > 1) {
@@ -78,24 +65,11 @@ final class ClusterChecks {
         }
         findings.addAll(CertificateChecks.witnesses(survey.dcs(), cluster, now));
         findings.addAll(clocks());
-        Stream.of(
-                        pendingRestart(),
-                        alterSystem(),
-                        crossSite(),
-                        versions(
-                                "agent",
-                                member -> Optional.of(
-                                        member.runsPgregent()
-                                                ? "pgregent " + member.fields().get("regent_version")
-                                                : "Patroni " + member.fields().get("version")),
-                                "Finish the upgrade, and restart the old agents"),
-                        versions(
-                                "PostgreSQL",
-                                member -> Optional.ofNullable(survey.reports().get(member.name()))
-                                        .flatMap(NodeReport::postgres),
-                                "Install the same version everywhere, then run 'regentctl restart --rolling'"))
-                .flatMap(Optional::stream)
-                .forEach(findings::add);
+        pendingRestart().ifPresent(findings::add);
+        alterSystem().ifPresent(findings::add);
+        crossSite().ifPresent(findings::add);
+        agentVersions().ifPresent(findings::add);
+        postgresVersions().ifPresent(findings::add);
         findings.sort(Comparator.comparing(Finding::severity).thenComparing(Finding::check));
         if (down) {
             findings.add(0, Outage.of(survey).cause());
@@ -107,50 +81,57 @@ final class ClusterChecks {
         return findings.stream().distinct().toList();
     }
 
+    /** Returns the nodes' own findings, except those that an outage or one of the known findings explains. */
+    private List<Finding> reportedByNodes(List<Finding> known, boolean down) {
+        Set<String> explained = known.stream()
+                .map(Finding::about)
+                .filter(name -> !name.isEmpty())
+                .map(name -> NodeName.describing(name).slotName())
+                .collect(Collectors.toSet());
+        return survey.reports().values().stream()
+                .flatMap(report -> report.findings().stream())
+                .filter(finding -> finding.about().isEmpty()
+                        || !explained.contains(
+                                NodeName.describing(finding.about()).slotName()))
+                .filter(finding -> !down || !EFFECTS_OF_AN_OUTAGE.contains(finding.check()))
+                .toList();
+    }
+
+    private static boolean affectsFailover(Finding finding) {
+        return finding.severity() != HealthProblem.Severity.NOTICE
+                && finding.check().compareTo(Check.FAILOVER) <= 0;
+    }
+
     static Finding dcs(Survey survey, boolean down) {
-        boolean failsafe = survey.cycle()
-                .filter(last -> FailsafeStatus.of(last, last.atNanos()).active())
-                .isPresent();
+        boolean failsafe = survey.isFailsafeActive();
         boolean ownPrimary = survey.serving().contains(survey.me());
+        boolean affectsPrimary = ownPrimary || survey.lacksMajority();
+        boolean endangersPrimary = affectsPrimary && !failsafe;
+        String problem = survey.me() + " cannot reach the DCS";
+        if (!survey.lost().isEmpty()) {
+            problem += ", and " + Survey.doNotAnswer(survey.lost());
+        }
+        if (failsafe && !down) {
+            problem += "; failsafe mode keeps the primary running";
+        }
         return new Finding(
                 Check.DCS,
-                down || !failsafe && (ownPrimary || survey.lacksMajority()),
-                survey.me() + " cannot reach the DCS"
-                        + (survey.lost().isEmpty() ? "" : ", and " + Survey.doNotAnswer(survey.lost()))
-                        + (failsafe && !down ? "; failsafe mode keeps the primary running" : ""),
+                down || endangersPrimary,
+                problem,
                 "Check the DCS servers and the network; 'regentctl logs " + survey.me() + "' shows the error");
     }
 
     private List<Finding> members() {
         List<Finding> findings = new ArrayList<>();
         boolean paused = survey.cycle().orElseThrow().settings().paused();
-        boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
-                || survey.serving().stream().anyMatch(survey.silent()::contains);
         if (paused) {
-            findings.add(
-                    unattended
-                            ? warning(
-                                    Check.PAUSE,
-                                    "The cluster is paused, and the primary runs without an agent",
-                                    "Start its agent before 'regentctl resume', or there will be two primaries")
-                            : warning(
-                                    Check.PAUSE,
-                                    "The cluster is paused",
-                                    "Run 'regentctl resume' after the maintenance"));
+            findings.add(pause());
         }
         Set<String> lost = survey.lost();
         for (String name : lost) {
             State server = survey.servers().getOrDefault(NodeName.describing(name), State.STOPPED);
             if (server == State.STOPPED) {
-                findings.add(warning(
-                                Check.ABSENT_MEMBER,
-                                name + " does not answer",
-                                "Start " + name
-                                        + (survey.isEmbedded()
-                                                ? " or, if it is gone for good, run 'regentctl remove-node " + name
-                                                        + "'"
-                                                : ""))
-                        .about(name));
+                findings.add(absentMember(name));
             } else if (!paused || server != State.COMMITS) {
                 findings.add(new Finding(
                                 Check.AGENT,
@@ -171,22 +152,42 @@ final class ClusterChecks {
                 .about(name)));
         survey.idleDcsServersBeside(
                         Stream.concat(lost.stream(), cutOff.stream()).toList())
-                .forEach(address -> findings.add(warning(
-                        Check.DCS_SERVER,
-                        "The DCS server %s is down or has no quorum%s"
-                                .formatted(
-                                        address,
-                                        survey.spareDcsServers() == 0
-                                                ? ", and the DCS would not survive another failure"
-                                                : ""),
-                        survey.isEmbedded()
-                                ? "Start the agent or witness on that machine"
-                                : "Start it, and check the network")));
+                .forEach(address -> findings.add(idleDcsServer(address)));
         cluster.members().stream()
                 .filter(member -> !lost.contains(member.name().value())
                         && !member.fields().containsKey(MemberView.KEEPS_COMMITS))
                 .forEach(member -> replication(member).ifPresent(findings::add));
         return findings;
+    }
+
+    private Finding pause() {
+        boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
+                || survey.serving().stream().anyMatch(survey.silent()::contains);
+        if (unattended) {
+            return warning(
+                    Check.PAUSE,
+                    "The cluster is paused, and the primary runs without an agent",
+                    "Start its agent before 'regentctl resume', or there will be two primaries");
+        }
+        return warning(Check.PAUSE, "The cluster is paused", "Run 'regentctl resume' after the maintenance");
+    }
+
+    private Finding absentMember(String name) {
+        String remedy = "Start " + name;
+        if (survey.isEmbedded()) {
+            remedy += " or, if it is gone for good, run 'regentctl remove-node " + name + "'";
+        }
+        return warning(Check.ABSENT_MEMBER, name + " does not answer", remedy).about(name);
+    }
+
+    private Finding idleDcsServer(HostPort address) {
+        String problem = "The DCS server %s is down or has no quorum".formatted(address);
+        if (survey.spareDcsServers() == 0) {
+            problem += ", and the DCS would not survive another failure";
+        }
+        String remedy =
+                survey.isEmbedded() ? "Start the agent or witness on that machine" : "Start it, and check the network";
+        return warning(Check.DCS_SERVER, problem, remedy);
     }
 
     private Optional<Finding> replication(MemberView member) {
@@ -200,67 +201,68 @@ final class ClusterChecks {
                         .flatMap(last -> last.settings().standbyCluster())
                         .flatMap(StandbyCluster::source)
                         .isPresent();
-        Optional<String> problem = state == State.STOPPED || state == State.HANGS
-                ? Optional.of(survey.whyStopped(name))
-                : Optional.of(name + " does not stream WAL")
-                        .filter(any -> state == State.STANDBY
-                                && hasUpstream
-                                && !member.tags().noStream()
-                                && !Survey.streams(member));
-        return problem.map(text -> warning(
-                        Check.REPLICATION,
-                        text,
-                        "Run 'regentctl logs " + name + (state == State.STOPPED ? "'" : " --postgres'"))
-                .about(name.value()));
+        boolean shouldStream =
+                state == State.STANDBY && hasUpstream && !member.tags().noStream();
+        String problem;
+        if (state == State.STOPPED || state == State.HANGS) {
+            problem = survey.whyStopped(name);
+        } else if (shouldStream && !Survey.streams(member)) {
+            problem = name + " does not stream WAL";
+        } else {
+            return Optional.empty();
+        }
+        String remedy = "Run 'regentctl logs " + name + (state == State.STOPPED ? "'" : " --postgres'");
+        return Optional.of(warning(Check.REPLICATION, problem, remedy).about(name.value()));
     }
 
     /** Such a node has the only copy of some commits, so the remedy does not offer to discard them. */
     private List<Finding> keptCommits() {
         return cluster.members().stream()
                 .filter(member -> member.fields().containsKey(MemberView.KEEPS_COMMITS))
-                .map(member -> new Finding(
-                                Check.KEPT_COMMITS,
-                                true,
-                                "%s has commits that the %s lacks, so it keeps its data and stays stopped"
-                                        .formatted(member.name(), cluster.isStandbyCluster() ? "source" : "primary"),
-                                "Decide which commits count (after-a-restore.md). To continue with its own, run '%s'"
-                                        .formatted(
-                                                cluster.isStandbyCluster()
-                                                        ? "regentctl promote-cluster"
-                                                        : "regentctl failover --candidate " + member.name()
-                                                                + " --accept-data-loss"))
-                        .about(member.name().value()))
+                .map(member -> keptCommitsOf(member.name()))
                 .toList();
+    }
+
+    private Finding keptCommitsOf(NodeName name) {
+        String problem = "%s has commits that the %s lacks, so it keeps its data and stays stopped"
+                .formatted(name, cluster.isStandbyCluster() ? "source" : "primary");
+        String command = cluster.isStandbyCluster()
+                ? "regentctl promote-cluster"
+                : "regentctl failover --candidate " + name + " --accept-data-loss";
+        String remedy = "Decide which commits count (after-a-restore.md). To continue with its own, run '%s'"
+                .formatted(command);
+        return new Finding(Check.KEPT_COMMITS, true, problem, remedy).about(name.value());
     }
 
     private Optional<Finding> withoutSynchronousStandby() {
         SyncSettings sync = survey.cycle().orElseThrow().settings().sync();
+        boolean hasSynchronousStandby =
+                cluster.activeSync().map(key -> !key.voters().isEmpty()).orElse(false);
+        if (!sync.isOn() || cluster.isStandbyCluster() || hasSynchronousStandby) {
+            return Optional.empty();
+        }
         return Optional.of(new Finding(
-                        Check.SYNCHRONOUS_STANDBY,
-                        sync.strict(),
-                        "There is no synchronous standby, so commits "
-                                + (sync.strict() ? "wait" : "exist only on the primary"),
-                        "Wait until a standby streams, or add one. It must have neither the tag nosync nor nofailover"))
-                .filter(any -> sync.isOn()
-                        && !cluster.isStandbyCluster()
-                        && cluster.activeSync()
-                                .filter(key -> !key.voters().isEmpty())
-                                .isEmpty());
+                Check.SYNCHRONOUS_STANDBY,
+                sync.strict(),
+                "There is no synchronous standby, so commits " + (sync.strict() ? "wait" : "exist only on the primary"),
+                "Wait until a standby streams, or add one. It must have neither the tag nosync nor nofailover"));
     }
 
     private Optional<Finding> pendingRestart() {
-        return Optional.of(cluster.members().stream()
-                        .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
-                        .map(member -> member.name().value())
-                        .toList())
-                .filter(names -> !names.isEmpty())
-                .map(names -> warning(
-                        Check.PENDING_RESTART,
-                        "Changed parameters wait for a restart of " + String.join(", ", names),
-                        "Run 'regentctl restart --rolling --pending'"));
+        List<String> names = cluster.members().stream()
+                .filter(member -> Boolean.TRUE.equals(member.fields().get("pending_restart")))
+                .map(member -> member.name().value())
+                .toList();
+        if (names.isEmpty()) {
+            return Optional.empty();
+        }
+        return Optional.of(warning(
+                Check.PENDING_RESTART,
+                "Changed parameters wait for a restart of " + String.join(", ", names),
+                "Run 'regentctl restart --rolling --pending'"));
     }
 
-    /** The clock in the middle counts as right, so that all agents name the same node. */
+    /** The median of the clocks is taken as the correct time, so that all agents name the same node. */
     private List<Finding> clocks() {
         Map<NodeName, Long> offsets = new TreeMap<>();
         survey.reports().forEach((name, report) -> report.number(NodeReport.CLOCK_OFFSET)
@@ -272,16 +274,16 @@ final class ClusterChecks {
                 .orElse(0L);
         return offsets.entrySet().stream()
                 .filter(node -> Math.abs(node.getValue() - median) > CLOCK_OFFSET_MAX.toMillis())
-                .map(node -> warning(
-                        Check.CLOCK,
-                        "The clock of %s is %s %s the others"
-                                .formatted(
-                                        node.getKey(),
-                                        Finding.time(Duration.ofMillis(node.getValue() - median)
-                                                .abs()),
-                                        node.getValue() > median ? "ahead of" : "behind"),
-                        "Run 'timedatectl set-ntp true' on every node"))
+                .map(node -> wrongClock(node.getKey(), node.getValue() - median))
                 .toList();
+    }
+
+    private static Finding wrongClock(NodeName name, long offsetMillis) {
+        String offset = Finding.time(Duration.ofMillis(offsetMillis).abs());
+        return warning(
+                Check.CLOCK,
+                "The clock of %s is %s %s the others".formatted(name, offset, offsetMillis > 0 ? "ahead of" : "behind"),
+                "Run 'timedatectl set-ntp true' on every node");
     }
 
     /** ALTER SYSTEM is not replicated, but a clone copies it, so only differences matter. */
@@ -299,12 +301,13 @@ final class ClusterChecks {
                         .filter(value -> survey.state(node.getKey()) != State.READ_ONLY)
                         .map(value -> value.getKey() + " on " + node.getKey()))
                 .toList();
-        return Optional.of(differences)
-                .filter(any -> !any.isEmpty())
-                .map(all -> warning(
-                        Check.SETTINGS,
-                        "A failover would change what ALTER SYSTEM has set: " + String.join(", ", all),
-                        "Set it with 'regentctl edit-config -p', and run ALTER SYSTEM RESET there"));
+        if (differences.isEmpty()) {
+            return Optional.empty();
+        }
+        return Optional.of(warning(
+                Check.SETTINGS,
+                "A failover would change what ALTER SYSTEM has set: " + String.join(", ", differences),
+                "Set it with 'regentctl edit-config -p', and run ALTER SYSTEM RESET there"));
     }
 
     private Optional<Finding> crossSite() {
@@ -313,21 +316,39 @@ final class ClusterChecks {
                 .map(found -> warning(Check.SETTINGS, found.problem(), CrossSite.REMEDY));
     }
 
+    private Optional<Finding> agentVersions() {
+        return versions(
+                "agent", member -> Optional.of(agentVersion(member)), "Finish the upgrade, and restart the old agents");
+    }
+
+    private static String agentVersion(MemberView member) {
+        return member.runsPgregent()
+                ? "pgregent " + member.fields().get("regent_version")
+                : "Patroni " + member.fields().get("version");
+    }
+
+    private Optional<Finding> postgresVersions() {
+        return versions(
+                "PostgreSQL",
+                member ->
+                        Optional.ofNullable(survey.reports().get(member.name())).flatMap(NodeReport::postgres),
+                "Install the same version everywhere, then run 'regentctl restart --rolling'");
+    }
+
     private Optional<Finding> versions(String program, Function<MemberView, Optional<String>> version, String remedy) {
         Map<String, List<NodeName>> members = new TreeMap<>();
-        cluster.members().forEach(member -> version.apply(member)
-                .ifPresent(found ->
-                        members.computeIfAbsent(found, any -> new ArrayList<>()).add(member.name())));
-        return members.size() < 2
-                ? Optional.empty()
-                : Optional.of(warning(
-                        Check.VERSIONS,
-                        "The %s versions differ: %s"
-                                .formatted(
-                                        program,
-                                        members.entrySet().stream()
-                                                .map(entry -> entry.getKey() + " on " + entry.getValue())
-                                                .collect(Collectors.joining(", "))),
-                        remedy));
+        for (MemberView member : cluster.members()) {
+            Optional<String> found = version.apply(member);
+            if (found.isPresent()) {
+                members.computeIfAbsent(found.get(), any -> new ArrayList<>()).add(member.name());
+            }
+        }
+        if (members.size() < 2) {
+            return Optional.empty();
+        }
+        String list = members.entrySet().stream()
+                .map(entry -> entry.getKey() + " on " + entry.getValue())
+                .collect(Collectors.joining(", "));
+        return Optional.of(warning(Check.VERSIONS, "The %s versions differ: %s".formatted(program, list), remedy));
     }
 }

@@ -32,26 +32,30 @@ final class EarlierCycles {
         boolean complete = cluster.reachable()
                 && absent.isEmpty()
                 && !cycle.settings().paused()
-                && cluster.members().stream()
-                        .allMatch(member -> !member.fields().containsKey("pending_restart")
-                                && (cluster.isLeader(member.name())
-                                        || member.tags().noStream()
-                                        || Survey.streams(member)));
+                && cluster.members().stream().allMatch(member -> isHealthy(member, cluster));
         // A lost member has kept its key for a ttl.
         long since =
                 cycle.atNanos() - (absent.isEmpty() ? 0 : cycle.settings().ttl().toNanos());
         incompleteSince = complete ? Optional.empty() : incompleteSince.or(() -> Optional.of(since));
-        // A successful start does not clear it, because the agent falls back on the previous configuration at once.
-        cycle.node()
-                .task()
-                .filter(task -> task.kind().restarts()
-                        || task.failure().isPresent()
-                                && (task.kind() == TaskKind.START_PRIMARY || task.kind() == TaskKind.START_REPLICA))
-                .ifPresent(task -> startFailure = task.failure());
+        cycle.node().task().ifPresent(task -> {
+            // A successful start keeps the error, because the agent falls back on the previous configuration at once.
+            boolean isStart = task.kind() == TaskKind.START_PRIMARY || task.kind() == TaskKind.START_REPLICA;
+            boolean isFailedStart = isStart && task.failure().isPresent();
+            if (task.kind().restarts() || isFailedStart) {
+                startFailure = task.failure();
+            }
+        });
+    }
+
+    private static boolean isHealthy(MemberView member, ClusterView cluster) {
+        if (member.fields().containsKey("pending_restart")) {
+            return false;
+        }
+        return cluster.isLeader(member.name()) || member.tags().noStream() || Survey.streams(member);
     }
 
     /**
-     * Returns the lag of the standbys that exceeded the limit in both of the last two cycles. One is not enough,
+     * Returns the lag of the standbys that exceeded the limit in both of the last two cycles. One cycle is not enough,
      * because a switch to the next WAL file puts every standby megabytes behind for a moment.
      */
     synchronized Map<String, Long> lastingLag() {

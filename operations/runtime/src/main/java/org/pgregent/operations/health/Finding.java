@@ -124,11 +124,13 @@ public record Finding(Check check, Severity severity, String problem, String rem
 
     static String time(Duration time) {
         long seconds = Math.max(1, time.toSeconds());
-        return seconds < 120
-                ? seconds + " s"
-                : seconds < 7200
-                        ? time.toMinutes() + " min"
-                        : time.toDays() < 2 ? time.toHours() + " h" : time.toDays() + " days";
+        if (seconds < 120) {
+            return seconds + " s";
+        }
+        if (seconds < 7200) {
+            return time.toMinutes() + " min";
+        }
+        return time.toDays() < 2 ? time.toHours() + " h" : time.toDays() + " days";
     }
 
     /** Returns, for example, "n1, n2 and n3". */

@@ -1,5 +1,6 @@
 package org.pgregent.operations.health;
 
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard.Cycle;
@@ -36,7 +37,7 @@ record Forecast(List<NodeName> successors, String outcome, Optional<Finding> fin
         if (cycle.settings().paused()) {
             return none("the cluster is paused");
         }
-        Optional<SyncView> sync = cluster.bindingSync(cycle.settings()).filter(any -> !cluster.isStandbyCluster());
+        Optional<SyncView> sync = cluster.isStandbyCluster() ? Optional.empty() : cluster.bindingSync(cycle.settings());
         List<MemberView> voters = cluster.members().stream()
                 .filter(member -> !cluster.isLeader(member.name()) && answers(survey, member.name()))
                 .filter(member -> sync.map(key -> key.isMember(member.name())).orElse(true))
@@ -59,40 +60,43 @@ record Forecast(List<NodeName> successors, String outcome, Optional<Finding> fin
                 && survey.spareDcsServers() == 0
                 && !survey.serving().isEmpty()
                 && leaderHas(survey, Fact.HOSTS_DCS_SERVER)) {
-            return new Forecast(
-                    List.of(),
-                    "the DCS would lose its majority with that machine",
-                    Optional.of(Finding.warning(
-                                    Finding.Check.FAILOVER,
-                                    "The DCS has no majority without the leader's machine",
-                                    "Add a third machine with 'regent invite'; it may be a witness"))
-                            .filter(any -> survey.dcs().size() < 3));
+            return withoutDcsMajority(survey);
         }
-        return new Forecast(
-                candidates,
-                cluster.isStandbyCluster()
-                        ? ""
-                        : sync.isEmpty()
-                                ? ", and the latest commits may be lost, because replication is asynchronous"
-                                : leaderHas(survey, Fact.LOWERS_SYNCHRONOUS_COMMIT)
-                                        ? ", and commits may be lost where synchronous_commit is lowered"
-                                        : NO_LOSS,
-                Optional.empty());
+        return new Forecast(candidates, dataLoss(survey, sync.isPresent()), Optional.empty());
+    }
+
+    private static Forecast withoutDcsMajority(Survey survey) {
+        String why = "the DCS would lose its majority with that machine";
+        if (survey.dcs().size() >= 3) {
+            return none(why);
+        }
+        Finding tooFewMachines = Finding.warning(
+                Finding.Check.FAILOVER,
+                "The DCS has no majority without the leader's machine",
+                "Add a third machine with 'regent invite'; it may be a witness");
+        return new Forecast(List.of(), why, Optional.of(tooFewMachines));
+    }
+
+    private static String dataLoss(Survey survey, boolean synchronous) {
+        if (survey.cluster().isStandbyCluster()) {
+            return "";
+        }
+        if (!synchronous) {
+            return ", and the latest commits may be lost, because replication is asynchronous";
+        }
+        if (leaderHas(survey, Fact.LOWERS_SYNCHRONOUS_COMMIT)) {
+            return ", and commits may be lost where synchronous_commit is lowered";
+        }
+        return NO_LOSS;
     }
 
     String sentence(Survey survey) {
-        return "If " + Finding.list(survey.serving(), "or") + " fails now, "
-                + (successors.isEmpty()
-                        ? "no standby takes over, because " + outcome
-                        : "%s takes over after about %s%s"
-                                .formatted(
-                                        Finding.list(successors, "or"),
-                                        Finding.time(survey.cycle()
-                                                .orElseThrow()
-                                                .settings()
-                                                .ttl()
-                                                .plusSeconds(1)),
-                                        outcome));
+        String condition = "If " + Finding.list(survey.serving(), "or") + " fails now, ";
+        if (successors.isEmpty()) {
+            return condition + "no standby takes over, because " + outcome;
+        }
+        Duration wait = survey.cycle().orElseThrow().settings().ttl().plusSeconds(1);
+        return condition + Finding.list(successors, "or") + " takes over after about " + Finding.time(wait) + outcome;
     }
 
     private static Forecast none(String why) {
@@ -113,12 +117,15 @@ record Forecast(List<NodeName> successors, String outcome, Optional<Finding> fin
      * The member key of a streaming standby is older than the leader's position, so only its upstream knows its lag.
      */
     private static boolean isEligible(Survey survey, Cycle cycle, MemberView member) {
+        if (cycle.failsafeBars(member.name())) {
+            return false;
+        }
+        Optional<Objection> objection = Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings());
+        if (objection.isEmpty()) {
+            return true;
+        }
         boolean lags = survey.reports().values().stream()
                 .anyMatch(report -> report.lagging().contains(member.name().value()));
-        return !cycle.failsafeBars(member.name())
-                && Eligibility.objection(Candidate.of(member), cycle.cluster(), cycle.settings())
-                        .filter(objection ->
-                                objection.clause() != Objection.Clause.LAGGING || !Survey.streams(member) || lags)
-                        .isEmpty();
+        return objection.get().clause() == Objection.Clause.LAGGING && Survey.streams(member) && !lags;
     }
 }

@@ -16,7 +16,7 @@ record GenerationChecks(Survey survey, GenerationKey key) {
         this(survey, survey.cluster().change());
     }
 
-    /** Returns the cause of an outage, if it is the change. */
+    /** Returns the outage if a restore or an upgrade has caused it. */
     Optional<Outage> outage() {
         if (key.stage() == Stage.UNKNOWN) {
             return Optional.of(new Outage(unreadable(), "Until then, no server is started or promoted"));
@@ -28,19 +28,16 @@ record GenerationChecks(Survey survey, GenerationKey key) {
                 && key.current().holders().stream()
                         .noneMatch(name -> !key.isHeld(name)
                                 && survey.cluster().member(name).isPresent());
-        return Optional.of(new Outage(
-                new Finding(
-                        Check.GENERATION,
-                        true,
-                        "The " + key.kind().description() + " has stopped the primary",
-                        lacksData
-                                ? "Start a node with the new data: "
-                                        + Finding.list(key.current().holders(), "or")
-                                : follow()),
-                key.isUndecided()
-                        ? "Writes return within " + Finding.time(key.request().pause())
-                                + ", with the new data or the former"
-                        : "Writes return when the new data has started"));
+        String problem = "The " + key.kind().description() + " has stopped the primary";
+        String remedy = lacksData
+                ? "Start a node with the new data: "
+                        + Finding.list(key.current().holders(), "or")
+                : follow();
+        String forecast = key.isUndecided()
+                ? "Writes return within " + Finding.time(key.request().pause())
+                        + ", on either the new or the old data directory"
+                : "Writes return when PostgreSQL has started on the new data directory";
+        return Optional.of(new Outage(new Finding(Check.GENERATION, true, problem, remedy), forecast));
     }
 
     private Finding unreadable() {
@@ -76,13 +73,14 @@ record GenerationChecks(Survey survey, GenerationKey key) {
         List<NodeName> keeping = survey.reports().keySet().stream()
                 .filter(name -> survey.detail(name, NodeReport.FORMER_DATA).isPresent())
                 .toList();
-        return keeping.isEmpty()
-                ? List.of()
-                : List.of(Finding.notice(
-                        Check.GENERATION,
-                        "The cluster's former data takes space on " + Finding.list(keeping, "and"),
-                        "When you no longer need it, run 'regentctl "
-                                + (key.kind() == Kind.RESTORE ? "restore --discard-former'" : "upgrade --finish'")));
+        if (keeping.isEmpty()) {
+            return List.of();
+        }
+        return List.of(Finding.notice(
+                Check.GENERATION,
+                "The cluster's former data takes space on " + Finding.list(keeping, "and"),
+                "When you no longer need it, run 'regentctl "
+                        + (key.kind() == Kind.RESTORE ? "restore --discard-former'" : "upgrade --finish'")));
     }
 
     private String follow() {

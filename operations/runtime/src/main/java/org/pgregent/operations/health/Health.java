@@ -39,7 +39,7 @@ public final class Health {
     private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration MEMBER_TIMEOUT = BackgroundCheck.TIMEOUT.plusMillis(500);
 
-    /** If nobody has asked for longer, a problem may have ended and begun again. */
+    /** After a longer gap between two requests, a problem may have ended and begun again unnoticed. */
     private static final Duration UNWATCHED_MAX = Duration.ofMinutes(2);
 
     private static final Pattern FATAL = Pattern.compile("(?s).*\\b((?:FATAL|PANIC): .*?)(?: \\| .*| \\(more in .*)?");
@@ -92,6 +92,12 @@ public final class Health {
         if (removal.isPresent()) {
             return HealthReports.ofRemovedNode(name, removal.get());
         }
+        Survey survey = surveyCluster();
+        List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
+        return HealthReports.of(survey, findings, degradedFor(findings));
+    }
+
+    private Survey surveyCluster() {
         Map<NodeName, MemberView> members = members();
         CompletableFuture<List<Dcs.Server>> dcs = dcsServers.result(AGE_MAX);
         Map<NodeName, CompletableFuture<Optional<NodeReport>>> agents = new TreeMap<>();
@@ -100,13 +106,13 @@ public final class Health {
             if (member.equals(name)) {
                 agents.put(member, own().thenApply(Optional::of));
             } else {
-                key.apiUrl()
-                        .filter(any -> key.runsPgregent() || !key.fields().containsKey("version"))
-                        .ifPresent(url -> agents.put(member, ask(member, url)));
-                servers.put(
-                        member,
-                        askServer(
-                                key, agents.getOrDefault(member, CompletableFuture.completedFuture(Optional.empty()))));
+                boolean mayRunPgregent = key.runsPgregent() || !key.fields().containsKey("version");
+                if (mayRunPgregent && key.apiUrl().isPresent()) {
+                    agents.put(member, ask(member, key.apiUrl().get()));
+                }
+                CompletableFuture<Optional<NodeReport>> agent =
+                        agents.getOrDefault(member, CompletableFuture.completedFuture(Optional.empty()));
+                servers.put(member, askServer(key, agent));
             }
         });
         Map<NodeName, NodeReport> reports = new TreeMap<>();
@@ -125,9 +131,7 @@ public final class Health {
                 silent.add(host);
             }
         });
-        Survey survey = new Survey(name, board.last(), members, reports, silent, states, dcs.join(), clock.wall());
-        List<Finding> findings = new ClusterChecks(survey).findings(clock.wall());
-        return HealthReports.of(survey, findings, degradedFor(findings));
+        return new Survey(name, board.last(), members, reports, silent, states, dcs.join(), clock.wall());
     }
 
     /**
@@ -161,7 +165,8 @@ public final class Health {
     }
 
     /**
-     * Returns the findings without waiting and without asking other members. This node's are those of the previous run.
+     * Returns the findings without waiting and without asking other members. This node's own findings come from the
+     * previous run of its checks.
      */
     public List<Finding> known() {
         Optional<Finding> removal = removal();
@@ -198,7 +203,8 @@ public final class Health {
 
     private synchronized Optional<Duration> degradedFor(List<Finding> findings) {
         long now = clock.monotonicNanos();
-        Optional<Long> since = firstProblemNanos.filter(any -> now - lastProblemNanos < UNWATCHED_MAX.toNanos());
+        boolean seenRecently = now - lastProblemNanos < UNWATCHED_MAX.toNanos();
+        Optional<Long> since = seenRecently ? firstProblemNanos : Optional.empty();
         firstProblemNanos = findings.stream().allMatch(finding -> finding.severity() == HealthProblem.Severity.NOTICE)
                 ? Optional.empty()
                 : Optional.of(since.orElse(now));
@@ -243,22 +249,27 @@ public final class Health {
     /** The result is empty if the agent does not answer. */
     private CompletableFuture<Optional<NodeReport>> ask(NodeName member, String apiUrl) {
         return get.apply(apiUrl.replaceFirst("/patroni/?$", "") + NODE_PATH, MEMBER_TIMEOUT)
-                .thenApply(response -> Optional.of(Json.object(response.body())
-                        .flatMap(NodeReport::fromJson)
-                        .map(report -> report.with(Map.of(
-                                NodeReport.CLOCK_OFFSET,
-                                report.number(NodeReport.TIME)
-                                        .map(time -> time - clock.wall().toEpochMilli())
-                                        .orElse(0L))))
-                        .orElseGet(() -> NodeReport.failed(
-                                "%s was not checked, because its agent returned status %d"
-                                        .formatted(member, response.statusCode()),
-                                "Run 'regentctl health' on that node"))))
+                .thenApply(response -> Optional.of(parseReport(member, response)))
                 .exceptionally(failure -> CertificateChecks.afterFailedRequest(member, failure));
     }
 
+    private NodeReport parseReport(NodeName member, HttpResponse<String> response) {
+        Optional<NodeReport> report = Json.object(response.body()).flatMap(NodeReport::fromJson);
+        if (report.isEmpty()) {
+            return NodeReport.failed(
+                    "%s was not checked, because its agent returned status %d".formatted(member, response.statusCode()),
+                    "Run 'regentctl health' on that node");
+        }
+        long clockOffset = report.get()
+                .number(NodeReport.TIME)
+                .map(time -> time - clock.wall().toEpochMilli())
+                .orElse(0L);
+        return report.get().with(Map.of(NodeReport.CLOCK_OFFSET, clockOffset));
+    }
+
     /**
-     * PostgreSQL can serve without its agent, so it is asked itself if that has not reported while there is still time.
+     * Queries a member's PostgreSQL directly if its agent has not reported in time, because PostgreSQL can serve
+     * clients without its agent.
      */
     private CompletableFuture<Optional<State>> askServer(
             MemberView member, CompletableFuture<Optional<NodeReport>> agent) {
@@ -277,8 +288,8 @@ public final class Health {
     }
 
     /**
-     * An agent that has just started knows only the others' API URLs. They refuse their reports until it has
-     * registered, but tell their roles to anyone.
+     * An agent that has just started knows only the others' API URLs. The other agents refuse to send it their
+     * health reports until it has registered, but their roles are public.
      */
     private Optional<State> stateWithoutReport(MemberView member) {
         if (member.asUpstream().isPresent()) {

@@ -66,24 +66,23 @@ final class HealthReports {
                 Optional.of(name.value()));
     }
 
-    /** A primary that runs knows best, because its standbys also receive the WAL of commits that never return. */
+    /** Prefers the primary's report, because standbys also receive the WAL of commits that never complete. */
     private static String withoutWrites(Survey survey) {
-        if (survey.leader()
-                .filter(name -> survey.has(name, NodeReport.Fact.DISK_FULL))
-                .isPresent()) {
+        Optional<NodeName> leader = survey.leader();
+        if (leader.isPresent() && survey.has(leader.get(), NodeReport.Fact.DISK_FULL)) {
             // Some transactions may still commit, so the time of the last one says nothing.
             return "writes fail";
         }
-        Optional<Long> seconds = survey.leader()
-                .map(survey.reports()::get)
+        if (survey.cluster().isStandbyCluster()) {
+            return "no node follows the source";
+        }
+        Optional<Long> seconds = leader.map(survey.reports()::get)
                 .flatMap(report -> report.number(NodeReport.WITHOUT_COMMIT))
                 .or(() -> survey.reports().values().stream()
                         .flatMap(report -> report.number(NodeReport.WITHOUT_COMMIT).stream())
                         .min(Long::compare));
-        return survey.cluster().isStandbyCluster()
-                ? "no node follows the source"
-                : seconds.map(time -> "no node has accepted writes for " + Finding.time(Duration.ofSeconds(time)))
-                        .orElse("no node accepts writes");
+        return seconds.map(time -> "no node has accepted writes for " + Finding.time(Duration.ofSeconds(time)))
+                .orElse("no node accepts writes");
     }
 
     private static String standbys(Survey survey) {
@@ -92,9 +91,10 @@ final class HealthReports {
                 .map(MemberView::name)
                 .filter(name -> !survey.serving().contains(name))
                 .toList();
-        return names.isEmpty()
-                ? ""
-                : ", and " + Finding.list(names, "and") + (names.size() == 1 ? " is" : " are") + " streaming";
+        if (names.isEmpty()) {
+            return "";
+        }
+        return ", and " + Finding.list(names, "and") + (names.size() == 1 ? " is" : " are") + " streaming";
     }
 
     private static Map<String, HealthReport.NodeHealth> nodes(Survey survey) {

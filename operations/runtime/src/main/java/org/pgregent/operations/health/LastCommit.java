@@ -3,6 +3,8 @@ package org.pgregent.operations.health;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.core.agent.StatusBoard.Cycle;
+import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView;
 
 /**
@@ -22,12 +24,9 @@ public final class LastCommit {
                 && !now.sync().isStalledSince(before.sync())
                 && now.sync().senders().size() >= now.sync().names().count()
                 && cycle.decision().memory().leader().brokenSince().isEmpty();
-        boolean receives = now.isStreaming()
-                && before.wal()
-                        .received()
-                        .flatMap(old -> now.wal().received().filter(end -> end.isAfter(old)))
-                        .isPresent();
-        boolean couldWrite = previous.filter(LastCommit::hasOtherPrimary).isPresent()
+        boolean receives = now.isStreaming() && hasReceivedWal(before, now);
+        boolean couldWrite = previous.isPresent()
+                && hasOtherPrimary(previous.get())
                 && cycle.cluster().reachable();
         boolean reportedItsEnd = couldWrite
                 && !hasOtherPrimary(cycle)
@@ -42,18 +41,24 @@ public final class LastCommit {
         previous = Optional.of(cycle);
     }
 
+    private static boolean hasReceivedWal(PostgresView before, PostgresView now) {
+        Optional<Lsn> oldEnd = before.wal().received();
+        Optional<Lsn> newEnd = now.wal().received();
+        return oldEnd.isPresent() && newEnd.isPresent() && newEnd.get().isAfter(oldEnd.get());
+    }
+
     private static boolean hasOtherPrimary(Cycle cycle) {
-        return cycle.cluster().reachable()
-                && cycle.cluster()
-                        .leaderMember()
-                        .filter(leader -> leader.isRunning()
-                                && leader.reportsPrimary()
-                                && !leader.name().equals(cycle.node().name()))
-                        .isPresent();
+        if (!cycle.cluster().reachable() || cycle.cluster().leaderMember().isEmpty()) {
+            return false;
+        }
+        MemberView leader = cycle.cluster().leaderMember().get();
+        return leader.isRunning()
+                && leader.reportsPrimary()
+                && !leader.name().equals(cycle.node().name());
     }
 
     /** Returns the time since the last evidence, or since the first cycle. It is empty before that cycle. */
     public synchronized Optional<Duration> ago(long nowNanos) {
-        return previous.map(any -> Duration.ofNanos(nowNanos - nanos));
+        return previous.isEmpty() ? Optional.empty() : Optional.of(Duration.ofNanos(nowNanos - nanos));
     }
 }

@@ -21,6 +21,7 @@ import java.util.function.Supplier;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
@@ -129,19 +130,17 @@ public final class NodeChecks {
     }
 
     private Optional<Finding> obstacle(Cycle cycle) {
-        return cycle.node().guard().allowsLeading()
-                ? cycle.node()
-                        .postgres()
-                        .sync()
-                        .obstacle()
-                        .map(why -> warning(
-                                Check.FAILOVER,
-                                name + " cannot be promoted, because it is " + why,
-                                "Correct postgresql.auto.conf there"))
-                : Optional.of(warning(
-                        Check.AGENT,
-                        name + " cannot become the leader, because its guard or watchdog does not work",
-                        "Run 'regentctl logs " + name + "'"));
+        if (!cycle.node().guard().allowsLeading()) {
+            return Optional.of(warning(
+                    Check.AGENT,
+                    name + " cannot become the leader, because its guard or watchdog does not work",
+                    "Run 'regentctl logs " + name + "'"));
+        }
+        Optional<String> obstacle = cycle.node().postgres().sync().obstacle();
+        return obstacle.map(why -> warning(
+                Check.FAILOVER,
+                name + " cannot be promoted, because it is " + why,
+                "Correct postgresql.auto.conf there"));
     }
 
     private Optional<Diagnostics.Server> server(Cycle cycle, NodeReport report) throws InterruptedException {
@@ -163,27 +162,13 @@ public final class NodeChecks {
             }
             report.details().put(NodeReport.ALTERED, server.altered());
             if (cycle.node().postgres().isPrimary()) {
-                wraparound(server.xidAge()).ifPresent(findings::add);
-                server.readOnlyDatabases()
-                        .ifPresent(names -> findings.add(Finding.notice(
-                                Check.SETTINGS,
-                                "default_transaction_read_only is on in " + names,
-                                "If that is not intended, reset it with ALTER DATABASE")));
-                if (server.hasInvalidRules()) {
-                    findings.add(warning(
-                            Check.SETTINGS,
-                            "pg_hba.conf has an error, so the previous rules are still in effect",
-                            "Find it in the view pg_hba_file_rules, and correct it with 'regentctl edit-config'"));
-                }
-                BackupChecks checks = new BackupChecks(backups.status(), server.archives(), cycle.wall());
-                report.details().put(NodeReport.BACKUP, checks.summary());
-                findings.addAll(checks.findings());
+                primary(cycle, server, report);
             } else {
                 backups.obstacle()
                         .ifPresent(why -> findings.add(warning(
                                 Check.BACKUP,
                                 "Backups would fail after a failover to " + name + ": " + why,
-                                "Give it pgBackRest and access to the repository")));
+                                "Install pgBackRest on that node, and give it access to the repository")));
             }
             return Optional.of(server);
         } catch (PostgresException e) {
@@ -196,40 +181,62 @@ public final class NodeChecks {
         }
     }
 
+    private void primary(Cycle cycle, Diagnostics.Server server, NodeReport report) {
+        List<Finding> findings = report.findings();
+        wraparound(server.xidAge()).ifPresent(findings::add);
+        server.readOnlyDatabases()
+                .ifPresent(names -> findings.add(Finding.notice(
+                        Check.SETTINGS,
+                        "default_transaction_read_only is on in " + names,
+                        "If that is not intended, reset it with ALTER DATABASE")));
+        if (server.hasInvalidRules()) {
+            findings.add(warning(
+                    Check.SETTINGS,
+                    "pg_hba.conf has an error, so the previous rules are still in effect",
+                    "Find it in the view pg_hba_file_rules, and correct it with 'regentctl edit-config'"));
+        }
+        BackupChecks checks = new BackupChecks(backups.status(), server.archives(), cycle.wall());
+        report.details().put(NodeReport.BACKUP, checks.summary());
+        findings.addAll(checks.findings());
+    }
+
     static Optional<Finding> wraparound(long age) {
-        return age < XID_AGE_WARNING
-                ? Optional.empty()
-                : Optional.of(new Finding(
-                        Check.WRAPAROUND,
-                        age >= XID_AGE_CRITICAL,
-                        "Writes stop in about %d million transactions, to prevent a wraparound of their IDs"
-                                .formatted((Integer.MAX_VALUE - age) / 1_000_000),
-                        Outage.VACUUM));
+        if (age < XID_AGE_WARNING) {
+            return Optional.empty();
+        }
+        return Optional.of(new Finding(
+                Check.WRAPAROUND,
+                age >= XID_AGE_CRITICAL,
+                "Writes stop in about %d million transactions, to prevent a wraparound of their IDs"
+                        .formatted((Integer.MAX_VALUE - age) / 1_000_000),
+                Outage.VACUUM));
     }
 
     private void poolers(NodeReport report) {
         clients.consoleProblems().forEach(why -> report.findings()
                 .add(warning(Check.POOLER, "A pooler does not work: " + why, "Start it, or correct regent.poolers")));
-        pooler.status().ifPresent(status -> {
-            status.problem()
-                    .ifPresentOrElse(
-                            why -> report.findings()
-                                    .add(warning(
-                                            Check.POOLER,
-                                            "The pooler of %s does not work: %s".formatted(name, why),
-                                            "Remove that cause, or read 'regentctl logs %s --pooler'".formatted(name))),
-                            () -> report.details().put(NodeReport.POOLER_PORT, status.port()));
-            status.state().ifPresent(state -> report.findings().addAll(PoolerChecks.of(name, state)));
-            if (!status.refusedLines().isEmpty()) {
-                report.findings()
-                        .add(Finding.notice(
-                                Check.POOLER,
-                                ("The pooler cannot enforce line %s of pg_hba.conf,"
-                                                + " and refuses the clients that depend on it")
-                                        .formatted(Finding.list(status.refusedLines(), "and")),
-                                "Let them use PostgreSQL's own port"));
-            }
-        });
+        pooler.status().ifPresent(status -> includedPooler(status, report));
+    }
+
+    private void includedPooler(IncludedPooler.Status status, NodeReport report) {
+        List<Finding> findings = report.findings();
+        if (status.problem().isPresent()) {
+            findings.add(warning(
+                    Check.POOLER,
+                    "The pooler of %s does not work: %s"
+                            .formatted(name, status.problem().get()),
+                    "Remove that cause, or read 'regentctl logs %s --pooler'".formatted(name)));
+        } else {
+            report.details().put(NodeReport.POOLER_PORT, status.port());
+        }
+        status.state().ifPresent(state -> findings.addAll(PoolerChecks.of(name, state)));
+        if (!status.refusedLines().isEmpty()) {
+            findings.add(Finding.notice(
+                    Check.POOLER,
+                    "The pooler cannot enforce line %s of pg_hba.conf, and refuses the clients that depend on it"
+                            .formatted(Finding.list(status.refusedLines(), "and")),
+                    "Let them use PostgreSQL's own port"));
+        }
     }
 
     private void disk(NodeReport report) {
@@ -258,13 +265,14 @@ public final class NodeChecks {
     /** Computes the percentage as df does, without the blocks that are reserved for root. */
     static Optional<Finding> disk(NodeName name, Path directory, long used, long free) {
         long percent = 100 * free / Math.max(1, used + free);
-        return used + free == 0 || percent >= DISK_WARNING_PERCENT
-                ? Optional.empty()
-                : Optional.of(new Finding(
-                        Check.DISK,
-                        percent < DISK_CRITICAL_PERCENT,
-                        "%s has only %s (%d %%) free in %s".formatted(name, size(free), percent, directory),
-                        "Enlarge the file system or free some space, but never delete files in pg_wal"));
+        if (used + free == 0 || percent >= DISK_WARNING_PERCENT) {
+            return Optional.empty();
+        }
+        return Optional.of(new Finding(
+                Check.DISK,
+                percent < DISK_CRITICAL_PERCENT,
+                "%s has only %s (%d %%) free in %s".formatted(name, size(free), percent, directory),
+                "Enlarge the file system or free some space, but never delete files in pg_wal"));
     }
 
     static List<Finding> slots(NodeName name, PostgresView postgres) {
@@ -298,18 +306,19 @@ public final class NodeChecks {
     }
 
     static Optional<Finding> archive(NodeName name, Diagnostics.Server server) {
-        return server.archiveFails() || server.archiveDelay().compareTo(ARCHIVE_DELAY_MAX) > 0
-                ? Optional.of(warning(
-                        Check.ARCHIVE,
-                        "WAL archiving on %s %s; the oldest file has waited for %d s"
-                                .formatted(
-                                        name,
-                                        server.archiveFails() ? "fails" : "is behind",
-                                        server.archiveDelay().toSeconds()),
-                        ("Repair archive_command before pg_wal fills the disk;"
-                                        + " 'regentctl logs %s --postgres' shows its errors")
-                                .formatted(name)))
-                : Optional.empty();
+        if (!server.archiveFails() && server.archiveDelay().compareTo(ARCHIVE_DELAY_MAX) <= 0) {
+            return Optional.empty();
+        }
+        return Optional.of(warning(
+                Check.ARCHIVE,
+                "WAL archiving on %s %s; the oldest file has waited for %d s"
+                        .formatted(
+                                name,
+                                server.archiveFails() ? "fails" : "is behind",
+                                server.archiveDelay().toSeconds()),
+                ("Repair archive_command before pg_wal fills the disk;"
+                                + " 'regentctl logs %s --postgres' shows its errors")
+                        .formatted(name)));
     }
 
     /** Compares only positions from one query. Those in the DCS are up to loop_wait old, which would look like lag. */
@@ -330,14 +339,11 @@ public final class NodeChecks {
     /** A standby whose WAL receiver hangs still reports that it streams, after the leader has closed the connection. */
     private List<Finding> disconnected(Cycle cycle) {
         PostgresView postgres = cycle.node().postgres();
+        if (!cycle.cluster().isLeader(name) || postgres.probe() != PostgresView.Probe.ANSWERED) {
+            return List.of();
+        }
         return cycle.cluster().members().stream()
-                .filter(member -> cycle.cluster().isLeader(name)
-                        && postgres.probe() == PostgresView.Probe.ANSWERED
-                        && !member.name().equals(name)
-                        && member.tags().replicateFrom().isEmpty()
-                        && member.replicationState().equals(Optional.of("streaming"))
-                        && postgres.replicas().stream().noneMatch(standby -> standby.applicationName()
-                                .equals(member.name().value())))
+                .filter(member -> claimsToStreamFromLeader(member) && !isConnected(member, postgres))
                 .map(member -> warning(
                                 Check.REPLICATION,
                                 "%s does not stream WAL: it has no connection to %s".formatted(member.name(), name),
@@ -345,6 +351,18 @@ public final class NodeChecks {
                                         .formatted(member.name()))
                         .about(member.name().value()))
                 .toList();
+    }
+
+    private boolean claimsToStreamFromLeader(MemberView member) {
+        return !member.name().equals(name)
+                && member.tags().replicateFrom().isEmpty()
+                && member.replicationState().equals(Optional.of("streaming"));
+    }
+
+    private static boolean isConnected(MemberView member, PostgresView postgres) {
+        String memberName = member.name().value();
+        return postgres.replicas().stream()
+                .anyMatch(standby -> standby.applicationName().equals(memberName));
     }
 
     private static long lagLimit(Cycle cycle) {
@@ -378,7 +396,7 @@ public final class NodeChecks {
             report.findings()
                     .add(warning(
                             Check.DISK,
-                            name + " cannot list its former data: " + DataDirectory.reason(e),
+                            name + " cannot list its old data directories: " + DataDirectory.reason(e),
                             "Check its state directory"));
         }
     }

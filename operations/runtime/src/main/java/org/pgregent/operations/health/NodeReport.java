@@ -15,7 +15,7 @@ import org.pgregent.pg.observe.CommitProbe;
  * The result of one node's own checks.
  *
  * @param postgres the version of the running PostgreSQL server, such as 17.4
- * @param facts those that affect a failover
+ * @param facts the conditions on this node that affect a failover
  * @param lagging the standbys of this node that exceed maximum_lag_on_failover
  * @param details further values by the names of this class's constants; any of them may be missing
  */
@@ -99,20 +99,21 @@ record NodeReport(
     }
 
     static Optional<NodeReport> fromJson(Map<String, Object> json) {
-        return json.get("problems") instanceof List<?> problems
-                ? Optional.of(new NodeReport(
-                        problems.stream()
-                                .filter(Map.class::isInstance)
-                                .limit(FINDINGS_MAX)
-                                .map(problem -> Finding.fromJson((Map<?, ?>) problem))
-                                .toList(),
-                        Optional.ofNullable(json.get("postgres")).map(Object::toString),
-                        Stream.of(Fact.values())
-                                .filter(fact -> texts(json.get("facts")).contains(fact.name()))
-                                .collect(Collectors.toSet()),
-                        texts(json.get("lagging")),
-                        new DynamicConfig(json).section("details")))
-                : Optional.empty();
+        if (!(json.get("problems") instanceof List<?> problems)) {
+            return Optional.empty();
+        }
+        return Optional.of(new NodeReport(
+                problems.stream()
+                        .filter(Map.class::isInstance)
+                        .limit(FINDINGS_MAX)
+                        .map(problem -> Finding.fromJson((Map<?, ?>) problem))
+                        .toList(),
+                Optional.ofNullable(json.get("postgres")).map(Object::toString),
+                Stream.of(Fact.values())
+                        .filter(fact -> texts(json.get("facts")).contains(fact.name()))
+                        .collect(Collectors.toSet()),
+                texts(json.get("lagging")),
+                new DynamicConfig(json).section("details")));
     }
 
     private static List<String> texts(Object json) {

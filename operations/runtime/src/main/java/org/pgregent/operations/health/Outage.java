@@ -17,7 +17,7 @@ import org.pgregent.operations.health.Finding.Check;
 import org.pgregent.pg.observe.CommitProbe.State;
 
 /**
- * The one cause why no node commits.
+ * The main reason why no node accepts writes.
  *
  * @param forecast what happens if the operator does nothing
  */
@@ -61,12 +61,7 @@ record Outage(Finding cause, String forecast) {
                 new Outage(
                         Check.LEADER,
                         "The primary " + name + " refuses writes, because default_transaction_read_only is on",
-                        survey.detail(name, NodeReport.ALTERED)
-                                        .filter(names -> names.contains("default_transaction_read_only"))
-                                        .isPresent()
-                                ? "Run ALTER SYSTEM RESET default_transaction_read_only"
-                                        + " and SELECT pg_reload_conf() there"
-                                : "Run 'regentctl edit-config -p default_transaction_read_only=off'",
+                        readOnlyRemedy(survey, name),
                         NEEDS_OPERATOR);
             case WRAPAROUND ->
                 new Outage(
@@ -95,6 +90,14 @@ record Outage(Finding cause, String forecast) {
                         "If this lasts, run 'regentctl logs " + name + "'",
                         "Writes return when the promotion is complete");
         };
+    }
+
+    private static String readOnlyRemedy(Survey survey, NodeName primary) {
+        String setByAlterSystem = survey.detail(primary, NodeReport.ALTERED).orElse("");
+        if (setByAlterSystem.contains("default_transaction_read_only")) {
+            return "Run ALTER SYSTEM RESET default_transaction_read_only and SELECT pg_reload_conf() there";
+        }
+        return "Run 'regentctl edit-config -p default_transaction_read_only=off'";
     }
 
     private static Outage withoutDisk(Survey survey, NodeName primary, String failover) {
@@ -154,26 +157,30 @@ record Outage(Finding cause, String forecast) {
                 + (survey.lost().isEmpty() ? "" : ", and " + Survey.doNotAnswer(survey.lost()));
         Duration waited = Duration.ofNanos(cycle.atNanos()
                 - cycle.decision().memory().dcs().leaderlessSince().orElse(cycle.atNanos()));
-        return waited.compareTo(settings.ttl()) < 0 || settings.paused()
-                ? needsSuccessor(survey, problem, settings.ttl().minus(waited))
-                : new Outage(
-                        Check.LEADER,
-                        problem,
-                        manualRemedy(survey),
-                        "No standby has been elected"
-                                + decision(survey, mostAdvanced(survey).orElse(survey.me())));
+        if (waited.compareTo(settings.ttl()) < 0 || settings.paused()) {
+            return needsSuccessor(survey, problem, settings.ttl().minus(waited));
+        }
+        return new Outage(
+                Check.LEADER,
+                problem,
+                manualRemedy(survey),
+                "No standby has been elected"
+                        + decision(survey, mostAdvanced(survey).orElse(survey.me())));
     }
 
     private static Outage needsSuccessor(Survey survey, String problem, Duration wait) {
-        return takeover(survey, wait)
-                .map(text -> new Outage(Check.LEADER, problem, "Wait for the failover", text))
-                .orElseGet(() -> new Outage(
-                        Check.LEADER,
-                        problem,
-                        survey.cycle().orElseThrow().settings().paused()
-                                ? "Make sure that no primary is running, and run 'regentctl resume'"
-                                : manualRemedy(survey),
-                        "No standby takes over, because " + Forecast.of(survey).outcome()));
+        Optional<String> takeover = takeover(survey, wait);
+        if (takeover.isPresent()) {
+            return new Outage(Check.LEADER, problem, "Wait for the failover", takeover.get());
+        }
+        String remedy = survey.cycle().orElseThrow().settings().paused()
+                ? "Make sure that no primary is running, and run 'regentctl resume'"
+                : manualRemedy(survey);
+        return new Outage(
+                Check.LEADER,
+                problem,
+                remedy,
+                "No standby takes over, because " + Forecast.of(survey).outcome());
     }
 
     private static String manualRemedy(Survey survey) {
@@ -190,37 +197,36 @@ record Outage(Finding cause, String forecast) {
         String problem = "Commits on " + primary + " wait for a synchronous standby"
                 + (survey.lost().isEmpty() ? "" : ", and " + Survey.doNotAnswer(survey.lost()));
         String repair = survey.lost().isEmpty() ? "Bring back a standby" : "Start " + Finding.list(survey.lost(), "or");
-        return sync.isOn() && !sync.strict()
-                ? new Outage(
-                        Check.SYNCHRONOUS_STANDBY,
-                        problem,
-                        repair,
-                        primary + " goes on without a standby once that has disconnected or left the cluster")
-                : new Outage(
-                        Check.SYNCHRONOUS_STANDBY,
-                        problem,
-                        repair + ", or accept commits without a second copy: 'regentctl edit-config "
-                                + (sync.isOn()
-                                        ? "-s synchronous_mode_strict=false'"
-                                        : "-p synchronous_standby_names=null'"),
-                        NEEDS_OPERATOR);
+        if (sync.isOn() && !sync.strict()) {
+            return new Outage(
+                    Check.SYNCHRONOUS_STANDBY,
+                    problem,
+                    repair,
+                    primary + " goes on without a standby once the standby has disconnected or left the cluster");
+        }
+        String option = sync.isOn() ? "-s synchronous_mode_strict=false" : "-p synchronous_standby_names=null";
+        String remedy = repair + ", or accept commits without a second copy: 'regentctl edit-config " + option + "'";
+        return new Outage(Check.SYNCHRONOUS_STANDBY, problem, remedy, NEEDS_OPERATOR);
     }
 
     private static Optional<String> takeover(Survey survey, Duration wait) {
-        return Optional.of(Forecast.of(survey).successors())
-                .filter(names -> !names.isEmpty())
-                .map(names -> Finding.list(names, "or") + " should take over within " + Finding.time(wait));
+        List<NodeName> names = Forecast.of(survey).successors();
+        if (names.isEmpty()) {
+            return Optional.empty();
+        }
+        return Optional.of(Finding.list(names, "or") + " should take over within " + Finding.time(wait));
     }
 
     private static String orFailOver(Survey survey) {
         Forecast forecast = Forecast.of(survey);
-        return mostAdvanced(survey)
-                .map(name -> ", or run 'regentctl failover --candidate " + name + "'"
-                        + (forecast.successors().contains(name)
-                                        && forecast.outcome().equals(Forecast.NO_LOSS)
-                                ? ""
-                                : ", which may lose the latest commits"))
-                .orElse("");
+        Optional<NodeName> candidate = mostAdvanced(survey);
+        if (candidate.isEmpty()) {
+            return "";
+        }
+        String advice = ", or run 'regentctl failover --candidate " + candidate.get() + "'";
+        boolean losesNothing = forecast.successors().contains(candidate.get())
+                && forecast.outcome().equals(Forecast.NO_LOSS);
+        return losesNothing ? advice : advice + ", which may lose the latest commits";
     }
 
     private static Optional<NodeName> mostAdvanced(Survey survey) {

@@ -48,7 +48,7 @@ final class RecoveryChecks {
                 Finding.warning(
                         Check.RECOVERY,
                         removed + "is back and stays stopped; it may have commits that the cluster lacks",
-                        "Add it again with 'sudo regent invite'; joining erases its data, or switch it off");
+                        "Add it again with 'sudo regent invite' (joining erases its data), or switch it off");
         };
     }
 

@@ -13,6 +13,7 @@ import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.SyncView;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.pg.observe.CommitProbe.State;
@@ -21,7 +22,7 @@ import org.pgregent.pg.observe.CommitProbe.State;
  * Everything that one agent has found out about the cluster.
  *
  * @param cycle empty if this agent has not reached the DCS since it started
- * @param members their last known keys, including those of absent members
+ * @param members the last known member keys, including those of absent members
  * @param reports from the agents that have answered
  * @param silent the agents that were asked and have not answered
  * @param servers the states of the PostgreSQL servers that were asked. The others are judged by their member keys
@@ -46,13 +47,7 @@ record Survey(
 
     State state(NodeName name) {
         // A primary without clients does not notice that its synchronous standbys are lost.
-        boolean lostItsStandbys = cluster()
-                .activeSync()
-                .filter(key -> key.isLeader(name)
-                        && !key.voters().isEmpty()
-                        && key.voters().stream().map(NodeName::describing).allMatch(this::isLostStandby))
-                .isPresent();
-        if (lostItsStandbys
+        if (hasLostSynchronousStandbys(name)
                 && servers.get(name) == State.COMMITS
                 && !has(name, NodeReport.Fact.LOWERS_SYNCHRONOUS_COMMIT)) {
             return State.WAITS_FOR_STANDBY;
@@ -60,17 +55,29 @@ record Survey(
         if (servers.get(name) == State.COMMITS && has(name, NodeReport.Fact.DISK_FULL)) {
             return State.WAITS_FOR_DISK;
         }
-        boolean current = cluster().reachable()
-                || cycle.filter(last -> FailsafeStatus.of(last, last.atNanos()).active())
-                        .isPresent();
-        return servers.getOrDefault(
-                name,
-                cluster()
-                        .member(name)
-                        .filter(member -> current && member.isRunning())
-                        .map(member ->
-                                member.reportsPrimary() && cluster().isLeader(name) ? State.COMMITS : State.STANDBY)
-                        .orElse(State.STOPPED));
+        return servers.getOrDefault(name, stateFromMemberKey(name));
+    }
+
+    private State stateFromMemberKey(NodeName name) {
+        boolean keysAreCurrent = cluster().reachable() || isFailsafeActive();
+        Optional<MemberView> member = cluster().member(name);
+        if (!keysAreCurrent || member.isEmpty() || !member.get().isRunning()) {
+            return State.STOPPED;
+        }
+        return member.get().reportsPrimary() && cluster().isLeader(name) ? State.COMMITS : State.STANDBY;
+    }
+
+    boolean isFailsafeActive() {
+        return cycle.isPresent()
+                && FailsafeStatus.of(cycle.get(), cycle.get().atNanos()).active();
+    }
+
+    private boolean hasLostSynchronousStandbys(NodeName name) {
+        Optional<SyncView> sync = cluster().activeSync();
+        if (sync.isEmpty() || !sync.get().isLeader(name) || sync.get().voters().isEmpty()) {
+            return false;
+        }
+        return sync.get().voters().stream().map(NodeName::describing).allMatch(this::isLostStandby);
     }
 
     /** A standby whose member key says that it streams is not lost merely because this agent cannot reach it. */
@@ -84,9 +91,12 @@ record Survey(
     /** Returns the nodes that commit or, in a standby cluster, the running standby leader. */
     List<NodeName> serving() {
         return members.keySet().stream()
-                .filter(name -> state(name) == State.COMMITS
-                        || cluster().isStandbyCluster() && cluster().isLeader(name) && state(name) == State.STANDBY)
+                .filter(name -> state(name) == State.COMMITS || isRunningStandbyLeader(name))
                 .toList();
+    }
+
+    private boolean isRunningStandbyLeader(NodeName name) {
+        return cluster().isStandbyCluster() && cluster().isLeader(name) && state(name) == State.STANDBY;
     }
 
     /** An HA cycle notices the loss of the majority some seconds later than the servers' probes. */
@@ -103,9 +113,12 @@ record Survey(
         return !dcs.isEmpty() && spareDcsServers() + unknown < 0;
     }
 
-    /** A probe needs a new TLS connection, but the server may still serve on those that are open. */
+    /** A probe needs a new TLS connection, but the server may still serve its open connections. */
     private boolean cannotBeProbed(Dcs.Server server) {
-        return !server.serving() && (has(me, NodeReport.Fact.CERTIFICATE_EXPIRED) || presentsExpired(server));
+        if (server.serving()) {
+            return false;
+        }
+        return has(me, NodeReport.Fact.CERTIFICATE_EXPIRED) || presentsExpired(server);
     }
 
     private boolean presentsExpired(Dcs.Server server) {
@@ -131,15 +144,18 @@ record Survey(
     }
 
     /**
-     * Returns the members that do not answer. One that this agent has never seen has the name of its replication slot.
+     * Returns the members that do not answer. A member that this agent has never seen is listed under the name of its
+     * replication slot.
      */
     SortedSet<String> lost() {
         SortedSet<String> lost = new TreeSet<>(cluster().absentMembers());
-        members.keySet().forEach(name -> {
-            if (lost.remove(name.slotName()) && !reports.containsKey(name) || silent.contains(name)) {
+        for (NodeName name : members.keySet()) {
+            boolean absent = lost.remove(name.slotName());
+            boolean absentWithoutReport = absent && !reports.containsKey(name);
+            if (absentWithoutReport || silent.contains(name)) {
                 lost.add(name.value());
             }
-        });
+        }
         return lost;
     }
 
@@ -149,19 +165,24 @@ record Survey(
                 .filter(server -> !server.serving() && !cannotBeProbed(server))
                 .map(Dcs.Server::address)
                 .toList());
-        for (String name : isEmbedded() ? names : List.<String>of()) {
+        if (!isEmbedded()) {
+            return idle;
+        }
+        for (String name : names) {
             Optional<String> url = members.values().stream()
                     .filter(member -> member.name().value().equals(name))
                     .findFirst()
                     .flatMap(MemberView::apiUrl);
             idle.stream()
-                    .filter(address -> url.map(
-                                    known -> known.replaceAll("[\\[\\]]", "").contains("//" + address.host() + ":"))
-                            .orElse(true))
+                    .filter(address -> url.isEmpty() || hasHostOf(url.get(), address))
                     .findFirst()
                     .ifPresent(idle::remove);
         }
         return idle;
+    }
+
+    private static boolean hasHostOf(String url, HostPort address) {
+        return url.replaceAll("[\\[\\]]", "").contains("//" + address.host() + ":");
     }
 
     boolean has(NodeName name, NodeReport.Fact fact) {
@@ -172,17 +193,22 @@ record Survey(
         return Optional.ofNullable(reports.get(name)).flatMap(report -> report.text(detail));
     }
 
-    /** Says why the PostgreSQL of a member whose agent answers does not serve. */
+    /** Explains why PostgreSQL is unavailable on a member whose agent answers. */
     String whyStopped(NodeName name) {
         String state = cluster().member(name).map(MemberView::state).orElse("stopped");
-        return "PostgreSQL on " + name
-                + (state(name) == State.HANGS
-                        ? " does not answer"
-                        : state.equals("running") ? " has stopped" : " is in the state '" + state + "'")
-                + detail(name, NodeReport.START_FAILURE)
-                        .filter(any -> state.endsWith("failed"))
-                        .map(why -> ": " + why)
-                        .orElse("");
+        String text = "PostgreSQL on " + name;
+        if (state(name) == State.HANGS) {
+            text += " does not answer";
+        } else if (state.equals("running")) {
+            text += " has stopped";
+        } else {
+            text += " is in the state '" + state + "'";
+        }
+        Optional<String> failure = detail(name, NodeReport.START_FAILURE);
+        if (failure.isPresent() && state.endsWith("failed")) {
+            return text + ": " + failure.get();
+        }
+        return text;
     }
 
     static boolean streams(MemberView member) {
