@@ -3,6 +3,7 @@ package org.pgregent.setup;
 import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
@@ -11,6 +12,7 @@ import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.HttpMemberApi;
+import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.Poolers;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.operations.provisioning.ClusterSettings;
@@ -27,10 +29,7 @@ final class ClusterSummary {
             throws CtlException {
         ClusterState state = cluster.state();
         String roles = servers.servers().stream()
-                .map(each -> each.name() + " "
-                        + state.member(each.name())
-                                .map(member -> member.leads() ? "primary" : "standby")
-                                .orElse(each.witness() ? "witness" : "DOWN"))
+                .map(server -> server.name() + " " + role(server, state))
                 .collect(Collectors.joining(", "));
         String hosts = state.members().stream()
                 .flatMap(member ->
@@ -42,10 +41,7 @@ final class ClusterSummary {
                 .collect(Collectors.joining(","));
         String pooled = "none; see 'regentctl pooler --help'";
         List<String> notes = new ArrayList<>();
-        if (cluster.config()
-                .filter(shared ->
-                        PoolerSettings.of(new DynamicConfig(shared.document())).enabled())
-                .isPresent()) {
+        if (hasPooler(cluster)) {
             Poolers poolers = Poolers.await(state, new HttpMemberApi(config, false));
             pooled = poolers.serving().isEmpty()
                     ? "not running yet; see 'sudo regentctl pooler status'"
@@ -73,5 +69,19 @@ final class ClusterSummary {
 
                 %s""".formatted(
                         settings.scope(), roles, servers.tolerance(), hosts, pooled, agents, String.join("\n", notes));
+    }
+
+    private static String role(ServerList.Server server, ClusterState state) {
+        Optional<Member> member = state.member(server.name());
+        if (member.isEmpty()) {
+            return server.witness() ? "witness" : "DOWN";
+        }
+        return member.get().leads() ? "primary" : "standby";
+    }
+
+    private static boolean hasPooler(Cluster cluster) throws CtlException {
+        Optional<Cluster.SharedConfig> shared = cluster.config();
+        return shared.isPresent()
+                && PoolerSettings.of(new DynamicConfig(shared.get().document())).enabled();
     }
 }

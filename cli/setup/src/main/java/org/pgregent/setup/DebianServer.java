@@ -50,15 +50,16 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                         port,
                         fields[3].startsWith("online"),
                         Path.of(fields[5]));
-                if (server.running
-                        || Files.readAllLines(server.startConf()).stream()
-                                .map(String::strip)
-                                .anyMatch("auto"::equals)) {
+                if (server.running || server.startsAtBoot()) {
                     found.add(server);
                 }
             }
         }
         return found.stream().max(Comparator.comparing(DebianServer::running));
+    }
+
+    private boolean startsAtBoot() throws IOException {
+        return Files.readAllLines(startConf()).stream().map(String::strip).anyMatch("auto"::equals);
     }
 
     private Path startConf() {
@@ -114,6 +115,12 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         }
         requireNoOverrides();
         requireHarmlessRecovery();
+        Document generated = generateConfig();
+        Map<String, Object> shared = sharedSettings(generated, cluster);
+        return new Settings(localSettings(generated, node), shared);
+    }
+
+    private Document generateConfig() throws IOException, InterruptedException {
         // Without a host, the connection could go to a socket in /tmp, where any user can create one.
         String socket = sql("SHOW unix_socket_directories").split(",", -1)[0].strip();
         Subprocess.Result result = LocalMachine.postgres()
@@ -124,16 +131,20 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                                 "--dsn",
                                 "user=postgres dbname=postgres host='" + socket + "' port=" + port),
                         new byte[0]);
-        Document document;
+
         try {
             if (result.code() != 0 || !(YamlDocument.read(result.output()) instanceof Map<?, ?> generated)) {
                 throw new SetupException("could not read the settings of " + this + ": "
                         + result.output().strip());
             }
-            document = Document.of(Document.strings(generated), "");
+            return Document.of(Document.strings(generated), "");
         } catch (YamlDocument.Malformed e) {
             throw new SetupException("the output of 'regent --generate-config' " + e.getMessage());
         }
+    }
+
+    private Map<String, Object> sharedSettings(Document document, ClusterSettings cluster)
+            throws IOException, InterruptedException {
         Map<String, Object> existing = section(document, "postgresql");
         Map<String, Object> parameters = section(document, "bootstrap", "dcs", "postgresql", "parameters");
         parameters.putAll(section(document, "postgresql", "parameters"));
@@ -158,6 +169,11 @@ record DebianServer(int version, String name, int port, boolean running, Path da
                         .map(slot -> Map.of("name", slot))
                         .toList());
 
+        return shared;
+    }
+
+    private Map<String, Object> localSettings(Document document, Node node) throws IOException, InterruptedException {
+        Map<String, Object> existing = section(document, "postgresql");
         Map<String, Object> local = new LinkedHashMap<>();
         String listen = sql("SHOW listen_addresses").replace(" ", "");
         boolean covered = Stream.of(listen.split(",")).anyMatch(List.of("*", "0.0.0.0", node.address())::contains);
@@ -167,11 +183,14 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         if (!listen.isEmpty()) {
             local.put("listen", (covered ? "" : node.address() + ",") + existing.get("listen"));
         }
-        Optional.ofNullable(existing.get("config_dir")).ifPresent(directory -> local.put("config_dir", directory));
-        return new Settings(local, shared);
+        Object configDir = existing.get("config_dir");
+        if (configDir != null) {
+            local.put("config_dir", configDir);
+        }
+        return local;
     }
 
-    /** Such a rule is harmless only as long as the server does not listen on the network. */
+    /** A trust rule for remote hosts is harmless only while the server does not listen on the network. */
     private void requireNoRemoteTrust() throws IOException, InterruptedException {
         String lines = sql("""
                 SELECT string_agg(line_number::text, ', ') FROM pg_hba_file_rules
@@ -250,13 +269,15 @@ record DebianServer(int version, String name, int port, boolean running, Path da
     String durabilityWarnings() throws IOException, InterruptedException {
         String standbys = sql("SHOW synchronous_standby_names");
         String commit = sql("SHOW synchronous_commit");
-        return (standbys.isEmpty()
-                        ? ""
-                        : "\n  * synchronous_standby_names is REPLACED: commits no longer wait for " + standbys + ".")
-                + (List.of("off", "local").contains(commit)
-                        ? "\n  * synchronous_commit is '" + commit
-                                + "', so a failover can lose commits until you set it to 'on'."
-                        : "");
+        String warnings = "";
+        if (!standbys.isEmpty()) {
+            warnings += "\n  * synchronous_standby_names is REPLACED: commits no longer wait for " + standbys + ".";
+        }
+        if (List.of("off", "local").contains(commit)) {
+            warnings += "\n  * synchronous_commit is '" + commit
+                    + "', so a failover can lose commits until you set it to 'on'.";
+        }
+        return warnings;
     }
 
     private static Map<String, Object> section(Document document, String... path) {

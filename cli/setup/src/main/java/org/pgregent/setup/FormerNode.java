@@ -60,8 +60,8 @@ final class FormerNode {
     }
 
     /**
-     * Returns this machine's node, unless it has none or that may be in service. An agent that knows of its removal is
-     * stopped, to free its ports, and is started again if the process exits before {@link #erase}.
+     * Returns this machine's node, or empty if there is none or the node may be in service. An agent that knows of its
+     * removal is stopped, to free its ports, and is started again if the process exits before {@link #erase}.
      */
     static Optional<FormerNode> stopped(Path configDir)
             throws IOException, ConfigException, CtlException, InterruptedException {
@@ -124,8 +124,8 @@ final class FormerNode {
         dataDir.ifPresent(directory -> terminal.println("Joining ERASES " + directory + " and its tablespaces, which"
                 + " may have the only copy of some commits. To keep them, copy these directories first."));
         terminal.println("The configuration in " + configDir + " is replaced.");
-        if (!terminal.prompt("To erase " + name + ", type the cluster's name", Optional.empty())
-                .equals(scope)) {
+        String answer = terminal.prompt("To erase " + name + ", type the cluster's name", Optional.empty());
+        if (!answer.equals(scope)) {
             throw new SetupException("the name does not match; the cluster's name is " + scope);
         }
     }

@@ -42,11 +42,11 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 /**
- * The part of {@code regent init} that restores a lost cluster's database. An exit of the process removes the
- * repository's keys.
+ * The part of {@code regent init} that restores a lost cluster's database. The local copy of the repository's keys is
+ * deleted when the process exits.
  */
 final class FromBackup {
-    /** These would make a copy write to the original's archive, or depend on the lost machines. */
+    /** These parameters would make the new cluster write to the original archive, or depend on the lost machines. */
     private static final Pattern NOT_KEPT =
             Pattern.compile("archive_.*|ssl.*_file|ssl|synchronous_standby_names|synchronized_standby_slots"
                     + "|include.*|(hba|ident|external_pid)_file|data_directory");
@@ -102,17 +102,7 @@ final class FromBackup {
         }
         Runtime.getRuntime().addShutdownHook(new Thread(this::remove));
         List<BackupCatalog> all = database.open(lines);
-        BackupCatalog current = all.stream()
-                .filter(each -> all.size() == 1 || scope.equals(Optional.of(each.stanza())))
-                .findFirst()
-                .orElseThrow(() -> new SetupException(
-                        all.isEmpty()
-                                ? options.location.get()
-                                        + " has no backups: use the path that was given to 'regentctl backup enable'"
-                                : "the repository has the clusters "
-                                        + all.stream()
-                                                .map(BackupCatalog::stanza)
-                                                .toList() + ": choose one with --cluster"));
+        BackupCatalog current = chooseCluster(all, scope, options.location.orElseThrow());
         this.source = database.choose(current, request);
         this.catalog = source.database();
         this.ofFormerVersion = !catalog.equals(current);
@@ -125,6 +115,24 @@ final class FromBackup {
             }
             postgresql.put(BackupSettings.KEY, Map.of(BackupSettings.TRUSTED, false));
         }
+    }
+
+    private static BackupCatalog chooseCluster(List<BackupCatalog> all, Optional<String> scope, String location)
+            throws SetupException {
+        if (all.isEmpty()) {
+            throw new SetupException(
+                    location + " has no backups: use the path that was given to 'regentctl backup enable'");
+        }
+        if (all.size() == 1) {
+            return all.get(0);
+        }
+        for (BackupCatalog cluster : all) {
+            if (scope.equals(Optional.of(cluster.stanza()))) {
+                return cluster;
+            }
+        }
+        List<String> names = all.stream().map(BackupCatalog::stanza).toList();
+        throw new SetupException("the repository has the clusters " + names + ": choose one with --cluster");
     }
 
     /** The requested time does not matter, because a thief can also change the backups from before the theft. */
@@ -153,16 +161,7 @@ final class FromBackup {
     ClusterSettings restore(Optional<String> scope, Path bin)
             throws PostgresException, IOException, InterruptedException {
         ClusterSettings settings = ClusterSettings.generate(scope.orElse(catalog.stanza()), version(), false);
-        Set<String> shown = new HashSet<>();
-        System.out.println(Terminal.harmless("The repository has the backups "
-                + catalog.backups().stream().map(BackupCatalog.Backup::label).toList() + "."));
-        RestoredContent content = database.restore(source, bin, line -> {
-            if (shown.add(line.replaceFirst("\\d %$", ""))) {
-                System.out.println(Terminal.harmless(line));
-            }
-        });
-        summary.add(content.describe("The database"));
-        System.out.println(Terminal.harmless(summary.get(0)));
+        restoreData(bin);
         readSettings();
         List<String> rules = safe(rules("hba"));
         // Applications may use the roles of a cluster that 'regent init' has not created, so their passwords stay.
@@ -175,6 +174,26 @@ final class FromBackup {
                         .distinct()
                         .toList());
         postgresql.put("pg_ident", rules("ident"));
+        beginGeneration(settings, bin);
+        return settings;
+    }
+
+    private void restoreData(Path bin) throws PostgresException, IOException, InterruptedException {
+        Set<String> shown = new HashSet<>();
+        System.out.println(Terminal.harmless("The repository has the backups "
+                + catalog.backups().stream().map(BackupCatalog.Backup::label).toList() + "."));
+        RestoredContent content = database.restore(source, bin, line -> {
+            if (shown.add(line.replaceFirst("\\d %$", ""))) {
+                System.out.println(Terminal.harmless(line));
+            }
+        });
+        summary.add(content.describe("The database"));
+        System.out.println(Terminal.harmless(summary.get(0)));
+    }
+
+    /** Sets the new passwords, reports the other privileged roles, and keeps subscriptions from starting. */
+    private void beginGeneration(ClusterSettings settings, Path bin)
+            throws PostgresException, IOException, InterruptedException {
         PgConfig.Credentials superuser = credentials(settings.superuser());
         List<String> statements = new ArrayList<>(Users.afterRestore(
                 new PgConfig.Authentication(superuser, credentials(settings.replication()), superuser)));
@@ -195,12 +214,11 @@ final class FromBackup {
             System.out.println("Subscriptions stay off, because a copy would take changes away from the original."
                     + " To run them, raise max_logical_replication_workers.");
         }
-        return settings;
     }
 
     private void readSettings() throws PostgresException, InterruptedException {
         saved.putAll(source.configuration().flatMap(Json::object).orElse(configurationInBackup()));
-        // The file of initdb has the time zone and the locale.
+        // The configuration file that initdb wrote has the time zone and the locale.
         parameters.putAll(assignments(database.read("postgresql.base.conf")));
         parameters.keySet().removeIf(name -> !name.matches("(log_)?timezone|datestyle|default_text_search_config"));
         parameters.putAll(new DynamicConfig(new DynamicConfig(saved).section("postgresql")).section("parameters"));
@@ -214,8 +232,8 @@ final class FromBackup {
                 .filter(name -> !name.matches("archive_mode|restore_command|recovery_.*"))
                 .toList();
         if (!altered.isEmpty()) {
-            System.out.println(Terminal.harmless("What ALTER SYSTEM had set is not restored: "
-                    + String.join(", ", altered) + ". Set it with 'regentctl edit-config'."));
+            System.out.println(Terminal.harmless("These settings from ALTER SYSTEM are not restored: "
+                    + String.join(", ", altered) + ". Set them with 'regentctl edit-config'."));
         }
     }
 
@@ -232,7 +250,7 @@ final class FromBackup {
         dropped.addAll(inherited.dropped());
         if (!dropped.isEmpty()) {
             summary.add("These settings are not taken over: " + String.join(", ", dropped)
-                    + ". 'regentctl edit-config' sets them.");
+                    + ". If you need them, set them with 'regentctl edit-config'.");
         }
         if (inherited.hasSlots()) {
             summary.add("The permanent replication slots are new,"
@@ -241,7 +259,7 @@ final class FromBackup {
         }
     }
 
-    /** A cluster that has not chosen a mode gets that of a new one. */
+    /** Returns the lost cluster's synchronous_mode, or the default of a new cluster if it was not set. */
     SyncSettings.Mode syncMode() {
         return saved.containsKey("synchronous_mode")
                 ? SyncSettings.Mode.of(new DynamicConfig(saved))
@@ -257,7 +275,10 @@ final class FromBackup {
         return found;
     }
 
-    /** The agent keeps a copy of the file in the data directory if its own is elsewhere. */
+    /**
+     * Returns the rules of pg_hba.conf or pg_ident.conf. If the file is outside the data directory, the agent keeps a
+     * copy inside it.
+     */
     private List<String> rules(String kind) throws PostgresException, InterruptedException {
         Object atBackup =
                 new DynamicConfig(configurationInBackup()).section("postgresql").get("pg_" + kind);
@@ -275,7 +296,8 @@ final class FromBackup {
                     "The backup may lack " + file + ": set postgresql.pg_" + kind + " with 'regentctl edit-config'."));
             return kind.equals("hba") ? List.of("local all postgres peer") : List.of();
         }
-        return database.read(database.read("postgresql.conf").startsWith(ConfFile.HEADER) ? name : name + ".backup")
+        boolean inDataDirectory = database.read("postgresql.conf").startsWith(ConfFile.HEADER);
+        return database.read(inDataDirectory ? name : name + ".backup")
                 .lines()
                 .map(String::strip)
                 .filter(line -> !line.isEmpty() && !line.startsWith("#"))
@@ -317,16 +339,16 @@ final class FromBackup {
                     + " enable' with a new path, new keys and a new passphrase, then 'sudo regentctl backup trust'.";
         }
         return Terminal.harmless(String.join("\n", summary))
-                + "\nBACKUPS ARE OFF, so that a copy cannot damage the original's."
+                + "\nBACKUPS ARE OFF, so that a copy cannot damage the original cluster's backups."
                 + " If the original is gone for good, run 'sudo regentctl backup enable --repo "
                 + (ofFormerVersion
-                        ? "...' with a new path, because the repository has gone on to another version."
+                        ? "...' with a new path, because the repository now belongs to another PostgreSQL version."
                         : options.location.orElseThrow() + " --take-over' with its options.");
     }
 
     /**
-     * Anyone can read the dynamic configuration, and a network that the lost cluster could trust may be another one
-     * here.
+     * Omits rules that contain a secret, because anyone can read the dynamic configuration. Also omits trust rules for
+     * hosts, because the new cluster may be on a different network.
      */
     static List<String> safe(List<String> rules) {
         List<String> kept = rules.stream()

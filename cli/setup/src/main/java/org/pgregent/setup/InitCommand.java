@@ -136,43 +136,76 @@ public final class InitCommand extends SetupCommand {
     void run()
             throws PostgresException, IOException, GeneralSecurityException, ConfigException, CtlException,
                     InterruptedException {
-        if (out.isPresent()
-                ? named.isEmpty()
-                        || adopt
-                        || count.filter(given -> given != named.size() + witnesses.size())
-                                .isPresent()
-                : !named.isEmpty() || !witnesses.isEmpty()) {
-            throw new SetupException("--out needs a --node or --witness for each machine and excludes --adopt,"
-                    + " and --node and --witness need --out: see 'regent init --help'");
-        }
-        if (backup.location.isPresent() ? adopt || out.isPresent() || version.isPresent() : backup.target.isGiven()) {
-            throw new SetupException(
-                    "--from-backup excludes --adopt, --out and --postgres-version, and --to, --set, --timeline"
-                            + " and --accept-gap need it: see 'regent init --help'");
-        }
+        requireCompatibleOptions();
         memoryBytes();
         pooler.announce(adopt);
         if (out.isPresent()) {
             pooler.announceVersions();
             generate(out.get());
-            return;
+        } else {
+            initializeThisMachine();
         }
+    }
+
+    private void requireCompatibleOptions() throws SetupException {
+        if (!hasValidOutOptions()) {
+            throw new SetupException("--out needs a --node or --witness for each machine and excludes --adopt,"
+                    + " and --node and --witness need --out: see 'regent init --help'");
+        }
+        if (!hasValidBackupOptions()) {
+            throw new SetupException(
+                    "--from-backup excludes --adopt, --out and --postgres-version, and --to, --set, --timeline"
+                            + " and --accept-gap need it: see 'regent init --help'");
+        }
+    }
+
+    private boolean hasValidOutOptions() {
+        if (out.isEmpty()) {
+            return named.isEmpty() && witnesses.isEmpty();
+        }
+        boolean countMatches = count.isEmpty() || count.get() == named.size() + witnesses.size();
+        return !named.isEmpty() && !adopt && countMatches;
+    }
+
+    private boolean hasValidBackupOptions() {
+        if (backup.location.isEmpty()) {
+            return !backup.target.isGiven();
+        }
+        return !adopt && out.isEmpty() && version.isEmpty();
+    }
+
+    private int machineCount() throws SetupException {
         int machines = count.orElse(3);
         if (machines < 1 || machines > NODES_MAX) {
             throw new SetupException("--nodes " + machines + " is invalid: use 1 to " + NODES_MAX
                     + "; 3 survive the loss of one machine");
         }
+        return machines;
+    }
+
+    private int majorVersion(Optional<DebianServer> adopted) throws SetupException {
+        if (restored.isPresent()) {
+            return restored.get().version();
+        }
+        if (adopted.isPresent()) {
+            return adopted.get().version();
+        }
+        return postgresVersion();
+    }
+
+    private void initializeThisMachine()
+            throws PostgresException, IOException, GeneralSecurityException, ConfigException, CtlException,
+                    InterruptedException {
+        int machines = machineCount();
         Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
         Node own = machine.node();
-        // The program is checked before a restore that may take hours. The port may come from the backup.
+        // PgBouncer is checked before a restore, which may take hours. Its port may come from the backup.
         PoolerChoice.requireFit(own, List.of(), pooler.section(Map.of()));
         Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
         if (backup.location.isPresent()) {
             restored = Optional.of(new FromBackup(backup, local.base, scope));
         }
-        int major = restored.isPresent()
-                ? restored.get().version()
-                : adopted.isPresent() ? adopted.get().version() : postgresVersion();
+        int major = majorVersion(adopted);
         ClusterSettings settings = ClusterSettings.generate(scope.orElse("main"), major, adopt);
         NodeFiles.Layout layout = machine.newLayout(settings.postgresVersion());
         Map<String, Object> shared = Map.of();
@@ -191,13 +224,10 @@ public final class InitCommand extends SetupCommand {
                     "to make it the first node, add --adopt; to leave it alone, use another --port");
         }
 
-        create(
-                machine,
-                machines,
-                restored.isPresent() ? restored.get().restore(scope, layout.bin()) : settings,
-                layout,
-                adopted,
-                shared);
+        if (restored.isPresent()) {
+            settings = restored.get().restore(scope, layout.bin());
+        }
+        create(machine, machines, settings, layout, adopted, shared);
         restored.ifPresent(done -> System.out.println(done.advice()));
     }
 
@@ -236,29 +266,36 @@ public final class InitCommand extends SetupCommand {
                         bootstrap(settings, shared, invitation.sharedWith(Resources.of(layout)), layout)));
                 invitation.install(servers);
                 if (adopted.isPresent()) {
-                    // The first quorum needs every machine, so the database keeps running until all others are up.
-                    adopted.get().createRoles(settings);
-                    invitation.start();
-                    invitation.awaitAgents("The database was not stopped. Repeat the commands on all machines;"
-                            + " 'regent join' says what to remove first");
-                    machine.start(() -> {});
+                    startWithAdoptedServer(machine, invitation, adopted.get(), settings);
                 } else {
-                    if (restored.isPresent()) {
-                        restored.get().install(layout.data());
-                    }
-                    machine.start(invitation::start);
-                    invitation.awaitAgents("The other nodes keep their configuration and wait for it");
+                    startWithNewServer(machine, invitation, layout);
                 }
-                invitation.awaitCluster(config(), servers, state -> nodes.stream()
-                        .filter(node -> !node.witness())
-                        .allMatch(node -> state.member(node.name())
-                                .filter(member -> isReady(member, state))
-                                .isPresent()));
+                invitation.awaitCluster(config(), servers, state -> areAllReady(nodes, state));
             } catch (IOException | CtlException | PostgresException e) {
                 invitation.fail(e);
                 throw e;
             }
         }
+    }
+
+    /** The first quorum needs every machine, so the database keeps running until all other agents are up. */
+    private static void startWithAdoptedServer(
+            Machine machine, Invitation invitation, DebianServer adopted, ClusterSettings settings)
+            throws IOException, InterruptedException {
+        adopted.createRoles(settings);
+        invitation.start();
+        invitation.awaitAgents("The database was not stopped. Repeat the commands on all machines;"
+                + " 'regent join' says what to remove first");
+        machine.start(() -> {});
+    }
+
+    private void startWithNewServer(Machine machine, Invitation invitation, NodeFiles.Layout layout)
+            throws IOException, PostgresException, InterruptedException {
+        if (restored.isPresent()) {
+            restored.get().install(layout.data());
+        }
+        machine.start(invitation::start);
+        invitation.awaitAgents("The other nodes keep their configuration and wait for it");
     }
 
     private Map<String, Object> poolerSection() {
@@ -299,6 +336,19 @@ public final class InitCommand extends SetupCommand {
                 parameters,
                 poolerSection(),
                 layout.bin());
+    }
+
+    private boolean areAllReady(List<Node> nodes, ClusterState state) {
+        for (Node node : nodes) {
+            if (node.witness()) {
+                continue;
+            }
+            Optional<Member> member = state.member(node.name());
+            if (member.isEmpty() || !isReady(member.get(), state)) {
+                return false;
+            }
+        }
+        return true;
     }
 
     /** A standby is ready only when it is synchronous, because only then does a failover lose no commit. */
@@ -355,8 +405,7 @@ public final class InitCommand extends SetupCommand {
                 node, keys.getPrivate(), NodeFiles.installation(node, keys.getPublic(), ca, settings, servers), layout);
     }
 
-    /** Writes all nodes' files to a new directory, which appears only when it is complete. */
-    private void generate(Path directory) throws IOException, GeneralSecurityException, CtlException {
+    private List<Node> parseNodes() throws SetupException {
         List<Node> nodes = new ArrayList<>();
         for (String text : Stream.concat(named.stream(), witnesses.stream()).toList()) {
             String[] parts = text.split("=", 2);
@@ -368,11 +417,22 @@ public final class InitCommand extends SetupCommand {
             node.requireNewIn(Node.serversOf(nodes));
             nodes.add(node);
         }
+        return nodes;
+    }
+
+    private static void requireMissingOrEmpty(Path directory) throws SetupException {
         String[] entries = directory.toFile().list();
-        if (Files.exists(directory) && (entries == null || entries.length > 0)) {
+        boolean emptyDirectory = entries != null && entries.length == 0;
+        if (Files.exists(directory) && !emptyDirectory) {
             throw new SetupException(
                     directory + " is not empty and may hold the secrets of a cluster: specify a new directory");
         }
+    }
+
+    /** Writes all nodes' files to a new directory, which appears only when it is complete. */
+    private void generate(Path directory) throws IOException, GeneralSecurityException, CtlException {
+        List<Node> nodes = parseNodes();
+        requireMissingOrEmpty(directory);
         ClusterSettings settings = ClusterSettings.generate(scope.orElse("main"), postgresVersion(), false);
         Authority ca = Authority.create(settings.scope());
         ServerList servers = Node.serversOf(nodes);
@@ -381,16 +441,10 @@ public final class InitCommand extends SetupCommand {
         // The JVM deletes in reverse order. After the rename there is nothing left to delete.
         draft.toFile().deleteOnExit();
         for (Node node : nodes) {
-            Map<String, String> files =
-                    files(node, ca, settings, servers, local.layout(configDir, settings.postgresVersion()));
+            NodeFiles.Layout layout = local.layout(configDir, settings.postgresVersion());
+            Map<String, String> files = files(node, ca, settings, servers, layout);
             if (node.equals(nodes.get(0))) {
-                files.put(
-                        NodeFiles.BOOTSTRAP,
-                        bootstrap(
-                                settings,
-                                Map.of(),
-                                new Resources(0, 0, true),
-                                local.layout(configDir, settings.postgresVersion())));
+                files.put(NodeFiles.BOOTSTRAP, bootstrap(settings, Map.of(), new Resources(0, 0, true), layout));
             }
             Path own = Files.createDirectory(draft.resolve(node.name()));
             own.toFile().deleteOnExit();

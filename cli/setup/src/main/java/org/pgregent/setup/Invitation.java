@@ -249,12 +249,12 @@ final class Invitation implements AutoCloseable {
                 .getOrDefault("shared_buffers", 0);
         if (Conversions.integer(buffers, "8kB").orElse(0L) > offered.memory() / 8192) {
             throw new SetupException(("%s has %s MB of memory, but shared_buffers is %s:"
-                            + " use a larger machine, or lower that with 'regentctl edit-config'")
+                            + " use a larger machine, or lower shared_buffers with 'regentctl edit-config'")
                     .formatted(node.name(), offered.memory() >> 20, buffers));
         }
     }
 
-    /** Returns what this machine and all database nodes that have joined have to offer. */
+    /** Returns the resources that are available on this machine and on every database node that has joined. */
     Resources sharedWith(Resources own) {
         return nodes().stream()
                 .filter(resources::containsKey)
@@ -315,7 +315,8 @@ final class Invitation implements AutoCloseable {
     }
 
     /**
-     * Lets the machines start their agents. A failure on one does not stop the others, which it would leave waiting.
+     * Lets the machines start their agents. If one machine fails, the others are still notified, so that they do not
+     * keep waiting.
      */
     void start() {
         for (Guest guest : guests) {
@@ -392,11 +393,7 @@ final class Invitation implements AutoCloseable {
                     deadline = Deadline.in(START_TIMEOUT);
                 }
                 if (!state.members().isEmpty()) {
-                    text = "  "
-                            + state.members().stream()
-                                    .map(member -> member.name() + ": "
-                                            + member.text("state").orElse("starting"))
-                                    .collect(Collectors.joining(", "));
+                    text = "  " + describeMembers(state);
                 }
             } catch (CtlException notYet) {
                 // The REST API answers only after the quorum has formed.
@@ -405,6 +402,12 @@ final class Invitation implements AutoCloseable {
         }
         throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes()
                 + " minutes. The agents keep trying; 'journalctl -u pgregent' on each node shows what they wait for");
+    }
+
+    private static String describeMembers(ClusterState state) {
+        return state.members().stream()
+                .map(member -> member.name() + ": " + member.text("state").orElse("starting"))
+                .collect(Collectors.joining(", "));
     }
 
     private void refuseLateArrivals() {

@@ -57,11 +57,7 @@ public final class InviteCommand extends SetupCommand {
         }
         ClusterSettings settings = settings(config);
         HostPort own = HostPort.parse(LocalMachine.text(config, "postgresql.connect_address"), 5432);
-        // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
-        List<HostPort> endpoints = Stream.of(
-                        own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
-                .map(port -> new HostPort(own.host(), port))
-                .toList();
+        List<HostPort> endpoints = endpoints(own);
         try (ClusterConnector connector = connector(config);
                 Invitation invitation = new Invitation(own.host(), inviting, Authority.read(configDir), settings)) {
             try {
@@ -75,12 +71,7 @@ public final class InviteCommand extends SetupCommand {
                         .ifPresent(shared -> invitation.requireFitFor(new DynamicConfig(shared.document())));
                 invitation.passOn(records.history(quorumSecret));
                 Node node = invitation
-                        .gather(1, endpoints, candidate -> {
-                            if (!isListed(candidate, before)
-                                    || running.member(candidate.name()).isPresent()) {
-                                candidate.requireNewIn(before);
-                            }
-                        })
+                        .gather(1, endpoints, candidate -> requireAdmissible(candidate, before, running))
                         .get(0);
                 ServerList servers =
                         isListed(node, before) ? before : before.with(node.name(), node.address(), node.witness());
@@ -89,12 +80,13 @@ public final class InviteCommand extends SetupCommand {
                     quorum.change(servers);
                 }
                 invitation.start();
-                invitation.awaitAgents("It is listed in the quorum: start its agent, or run 'regentctl remove-node'");
+                invitation.awaitAgents(
+                        "The node is listed in the quorum: start its agent, or run 'regentctl remove-node'");
                 int id = servers.find(node.name()).orElseThrow().id();
                 invitation.awaitCluster(
                         config,
                         servers,
-                        state -> (node.witness() || isStreaming(state, node))
+                        state -> isWitnessOrStreaming(state, node)
                                 && quorum.apply().contains(id));
             } catch (IOException | CtlException e) {
                 invitation.fail(e);
@@ -104,15 +96,35 @@ public final class InviteCommand extends SetupCommand {
         System.out.println("On the other nodes, run 'sudo regent refresh' to update their " + ServerList.FILE + ".");
     }
 
-    /** Returns whether the node was reinstalled, or was listed by an invitation that was interrupted. */
-    private static boolean isListed(Node node, ServerList servers) {
-        return servers.find(node.name())
-                .filter(server -> server.address().equals(ServerList.address(node.address()))
-                        && server.witness() == node.witness())
-                .isPresent();
+    private static List<HostPort> endpoints(HostPort own) {
+        // The first ZooKeeper port is omitted, because only the ZooKeeper leader listens on it.
+        return Stream.of(own.port(), Node.REST_PORT, ServerList.PORTS.get(1), ServerList.PORTS.get(2))
+                .map(port -> new HostPort(own.host(), port))
+                .toList();
     }
 
-    private static boolean isStreaming(ClusterState state, Node node) {
+    /** A listed node may join again under its name and address, unless it is a running member. */
+    private static void requireAdmissible(Node candidate, ServerList servers, ClusterState running)
+            throws SetupException {
+        boolean rejoins =
+                isListed(candidate, servers) && running.member(candidate.name()).isEmpty();
+        if (!rejoins) {
+            candidate.requireNewIn(servers);
+        }
+    }
+
+    /** Returns whether the node was reinstalled, or was listed by an invitation that was interrupted. */
+    private static boolean isListed(Node node, ServerList servers) {
+        Optional<ServerList.Server> listed = servers.find(node.name());
+        return listed.isPresent()
+                && listed.get().address().equals(ServerList.address(node.address()))
+                && listed.get().witness() == node.witness();
+    }
+
+    private static boolean isWitnessOrStreaming(ClusterState state, Node node) {
+        if (node.witness()) {
+            return true;
+        }
         return state.member(node.name()).flatMap(member -> member.text("state")).equals(Optional.of("streaming"));
     }
 

@@ -77,9 +77,7 @@ public final class JoinCommand extends SetupCommand {
                 NodeFiles.Layout layout = machine.newLayout(offer.postgresVersion());
                 Channel.requireReachable(node.name(), offer.mustReach());
                 PoolerChoice.requireFit(node, List.of(node.address()), offer.pooler());
-                List<QuorumRecovery> recoveries = RecoveryJson.parseHistory(offer.recoveries())
-                        .orElseThrow(() -> new SetupException(
-                                "the offer is invalid: install the same version of pgregent on all machines"));
+                List<QuorumRecovery> recoveries = recoveriesIn(offer);
                 if (former.isPresent()) {
                     former.get().confirm(recoveries);
                 }
@@ -108,5 +106,11 @@ public final class JoinCommand extends SetupCommand {
                 throw new SetupException(Channel.describe(e) + "\n" + outcome + ".");
             }
         }
+    }
+
+    private static List<QuorumRecovery> recoveriesIn(Channel.Offer offer) throws SetupException {
+        return RecoveryJson.parseHistory(offer.recoveries())
+                .orElseThrow(() -> new SetupException(
+                        "the offer is invalid: install the same version of pgregent on all machines"));
     }
 }

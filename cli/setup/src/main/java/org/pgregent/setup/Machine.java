@@ -108,13 +108,9 @@ final class Machine {
         if (former.isEmpty()) {
             requireNoConfiguration();
         }
-        this.node = new Node(
-                options.name.isPresent()
-                        ? options.name.get()
-                        : LocalMachine.execute("uname", "-n").split("\\.")[0],
-                options.address.isPresent() ? options.address.get() : addressTowards(other),
-                options.port,
-                witness);
+        String name = options.name.isPresent() ? options.name.get() : shortHostName();
+        String address = options.address.isPresent() ? options.address.get() : addressTowards(other);
+        this.node = new Node(name, address, options.port, witness);
         if (!LocalMachine.postgres().can("-w", options.base.toAbsolutePath())) {
             throw new SetupException("the user postgres may not write to " + options.base
                     + ": create that directory and chown it to postgres");
@@ -163,6 +159,10 @@ final class Machine {
                 + file.getParent() + " away");
     }
 
+    private static String shortHostName() throws IOException, InterruptedException {
+        return LocalMachine.execute("uname", "-n").split("\\.")[0];
+    }
+
     private static String addressTowards(String other) throws SetupException {
         // Connecting a UDP socket selects a route, but sends nothing.
         try (DatagramSocket socket = new DatagramSocket()) {
@@ -182,8 +182,10 @@ final class Machine {
             try {
                 socket.bind(endpoint.resolve(), 1000);
             } catch (IOException e) {
-                if (endpoint.port() != node.port()
-                        || debian.filter(DebianServer::running).isEmpty()) {
+                boolean usedByDebianServer = endpoint.port() == node.port()
+                        && debian.isPresent()
+                        && debian.get().running();
+                if (!usedByDebianServer) {
                     throw new SetupException("cannot listen on " + endpoint + " (" + e.getMessage() + "): stop the"
                             + " program that 'ss -ltnp' shows for that port, or correct --address");
                 }
@@ -294,8 +296,10 @@ final class Machine {
 
     private synchronized void rollBack() {
         exiting = true;
-        uncommitted.stream()
-                .filter(file -> Files.exists(file) && !file.toFile().delete())
-                .forEach(file -> System.err.println("Could not delete " + file + ": delete it manually"));
+        for (Path file : uncommitted) {
+            if (Files.exists(file) && !file.toFile().delete()) {
+                System.err.println("Could not delete " + file + ": delete it manually");
+            }
+        }
     }
 }

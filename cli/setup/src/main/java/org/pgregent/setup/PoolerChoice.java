@@ -63,7 +63,7 @@ final class PoolerChoice {
     /**
      * Returns the section {@code pooler} for the new cluster.
      *
-     * @param saved that section of a backup. Its port and parameters are kept, but only the options enable a pooler
+     * @param saved the backup's pooler section. Its port and parameters are kept, but only --pooler enables a pooler
      */
     Map<String, Object> section(Map<String, Object> saved) {
         Map<String, Object> section = new TreeMap<>(saved);

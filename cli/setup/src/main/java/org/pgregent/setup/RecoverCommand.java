@@ -19,7 +19,7 @@ import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Stream;
+import java.util.concurrent.Executor;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
@@ -88,23 +88,8 @@ public final class RecoverCommand extends SetupCommand {
         ServerList.Server own = servers.find(name)
                 .orElseThrow(() -> new SetupException(name + " is not in its own " + ServerList.FILE));
         LocalServer server = new LocalServer(config);
-        Evidence evidence = Evidence.of(Json.object(LocalMachine.postgres()
-                        .run(
-                                List.of(
-                                        "cat",
-                                        StateEntry.EVIDENCE
-                                                .in(config.stateDir().orElseThrow())
-                                                .toString()),
-                                new byte[0])
-                        .output())
-                .orElse(Map.of()));
-        // This node's list lacks the machines that were invited since its last refresh.
-        Map<String, String> others = new TreeMap<>();
-        evidence.members()
-                .forEach((member, url) ->
-                        Optional.ofNullable(URI.create(url).getHost()).ifPresent(host -> others.put(member, host)));
-        servers.servers().forEach(each -> others.put(each.name(), each.host()));
-        others.remove(name);
+        Evidence evidence = readEvidence(config);
+        Map<String, String> others = otherHosts(name, servers, evidence);
         Map<Path, String> files = withNewSecret();
         requireAlone(config, others);
 
@@ -113,7 +98,7 @@ public final class RecoverCommand extends SetupCommand {
         List<QuorumRecovery> history = new ArrayList<>(records.history(LocalMachine.text(config, SECRET)));
         records.removal(LocalMachine.text(config, SECRET))
                 .ifPresent(notice -> terminal.println(
-                        "The cluster was ALREADY RECOVERED on %s at %s. Go on only if that cluster is lost too."
+                        "The cluster was ALREADY RECOVERED on %s at %s. Continue only if that cluster is lost too."
                                 .formatted(notice.survivor(), notice.time())));
         SurvivorData data = new SurvivorData(config, server, terminal);
         SystemId system = data.system();
@@ -121,7 +106,7 @@ public final class RecoverCommand extends SetupCommand {
         Optional<WorkRecord> held = heldWork(config);
         if (held.isPresent()) {
             terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION,"
-                    + " and has no commit since the upgrade.");
+                    + " and lacks all commits since the upgrade.");
         } else {
             data.readArchive(withoutArchive);
         }
@@ -136,7 +121,7 @@ public final class RecoverCommand extends SetupCommand {
         }
         Timeline usedTimeline = data.install();
         allowWrites(config, server, held);
-        // The notice goes first, because nobody can sign it once the former secret is gone.
+        // The notice is saved first, because it cannot be signed once the old secret is gone.
         RecoveryNotice notice = RecoveryProof.sign(
                 LocalMachine.text(config, SECRET),
                 new NodeName(name),
@@ -145,7 +130,7 @@ public final class RecoverCommand extends SetupCommand {
         history.add(new QuorumRecovery(notice, apiUrls(others, evidence), system, usedTimeline));
         records.save(history);
         NodeRotation.eraseQuorum(config, Optional.empty());
-        // The list goes last, so that an interruption never leaves a quorum of one with the former secret.
+        // The server list is written last, so that an interruption leaves no one-node quorum with the old secret.
         for (Map.Entry<Path, String> file : files.entrySet()) {
             NodeFiles.replace(file.getKey(), file.getValue());
         }
@@ -154,11 +139,38 @@ public final class RecoverCommand extends SetupCommand {
         LocalMachine.execute("setsid", "--wait", "systemctl", "start", "pgregent");
         awaitPrimary(server);
         data.report();
+        printNextSteps(terminal, name, server, distrusts);
+    }
+
+    private static Evidence readEvidence(ClientConfig config) throws IOException, InterruptedException {
+        Path file = StateEntry.EVIDENCE.in(config.stateDir().orElseThrow());
+        String text = LocalMachine.postgres()
+                .run(List.of("cat", file.toString()), new byte[0])
+                .output();
+        return Evidence.of(Json.object(text).orElse(Map.of()));
+    }
+
+    /** Returns the hosts of all other machines, by node name. */
+    private static Map<String, String> otherHosts(String ownName, ServerList servers, Evidence evidence) {
+        Map<String, String> others = new TreeMap<>();
+        // This node's server list lacks the machines that were invited since its last refresh.
+        evidence.members().forEach((member, url) -> {
+            String host = URI.create(url).getHost();
+            if (host != null) {
+                others.put(member, host);
+            }
+        });
+        servers.servers().forEach(each -> others.put(each.name(), each.host()));
+        others.remove(ownName);
+        return others;
+    }
+
+    private static void printNextSteps(Terminal terminal, String name, LocalServer server, boolean distrusts)
+            throws IOException, InterruptedException {
         terminal.println(
                 name + " is the primary, and has the only copy of the data. Add machines with 'sudo regent invite'.");
-        terminal.println(
-                "Keep clients away from the lost machines: one that returns stops only when it reaches this agent."
-                        + " If somebody else may have its disk, run 'sudo regent rotate'.");
+        terminal.println("Keep clients away from the lost machines. A machine that returns stops only when it reaches"
+                + " this agent. If somebody else may have its disk, run 'sudo regent rotate'.");
         if (distrusts) {
             terminal.println(ExposedBackups.advice(server.dynamicConfiguration()));
         }
@@ -167,13 +179,11 @@ public final class RecoverCommand extends SetupCommand {
     private static void requirePromotable(ClientConfig config, String name) throws SetupException {
         if (config.flag("regent.witness")
                 || Files.notExists(Path.of(LocalMachine.text(config, "postgresql.data_dir"), "global/pg_control"))) {
-            throw new SetupException(
-                    name + " has no database: run this command on a node that has, or use 'regent init --from-backup'");
+            throw new SetupException(name + " has no database: run this command on a node that has the database,"
+                    + " or use 'regent init --from-backup'");
         }
         if (config.flag("tags.nofailover")
-                || config.text("tags.failover_priority")
-                        .filter(value -> value.matches("0|-.*"))
-                        .isPresent()) {
+                || config.text("tags.failover_priority").orElse("").matches("0|-.*")) {
             throw new SetupException("the tags of " + name
                     + " forbid its promotion: remove nofailover and failover_priority from its file,"
                     + " and repeat this command");
@@ -217,9 +227,10 @@ public final class RecoverCommand extends SetupCommand {
         Map<Path, String> files = new TreeMap<>();
         for (Path file : ConfigSource.files(configDir)) {
             String before = Files.readString(file);
-            Optional.of(NodeRotation.edited(file, before, secret))
-                    .filter(after -> !after.equals(before))
-                    .ifPresent(after -> files.put(file, after));
+            String after = NodeRotation.edited(file, before, secret);
+            if (!after.equals(before)) {
+                files.put(file, after);
+            }
         }
         return files;
     }
@@ -228,12 +239,7 @@ public final class RecoverCommand extends SetupCommand {
             throws SetupException, ConfigException {
         int port = HostPort.parse(LocalMachine.text(config, "postgresql.connect_address"), 5432)
                 .port();
-        Map<String, CompletableFuture<Boolean>> answers = new TreeMap<>();
-        others.forEach((name, host) -> Stream.of(port, Node.REST_PORT, ServerList.PORTS.get(2))
-                .forEach(each -> answers.put(
-                        name + " on port " + each,
-                        CompletableFuture.supplyAsync(
-                                () -> answers(HostPort.parse(host, each)), probe -> new Thread(probe).start()))));
+        Map<String, CompletableFuture<Boolean>> answers = startProbes(others, port);
         try (Dcs dcs = config.connect()) {
             List<Dcs.Server> all = dcs.servers(TIMEOUT);
             if (all.stream().anyMatch(Dcs.Server::serving)) {
@@ -241,7 +247,7 @@ public final class RecoverCommand extends SetupCommand {
                         "the quorum has a majority, so there is nothing to recover: see 'regentctl health'");
             }
         } catch (DcsException e) {
-            throw new SetupException("cannot ask the quorum: " + e.getMessage());
+            throw new SetupException("cannot query the quorum: " + e.getMessage());
         }
         answers.values().removeIf(answer -> !answer.join());
         if (!answers.isEmpty()) {
@@ -250,6 +256,20 @@ public final class RecoverCommand extends SetupCommand {
                             + ". Start their agents to regain the majority. Otherwise stop the agent and"
                             + " PostgreSQL on all but the machine with the latest data. Nothing was changed");
         }
+    }
+
+    /** Probes the ports of all hosts concurrently. Each key of the result names a machine and a port. */
+    private static Map<String, CompletableFuture<Boolean>> startProbes(Map<String, String> hosts, int postgresPort) {
+        Executor newThread = probe -> new Thread(probe).start();
+        Map<String, CompletableFuture<Boolean>> probes = new TreeMap<>();
+        hosts.forEach((name, host) -> {
+            for (int port : List.of(postgresPort, Node.REST_PORT, ServerList.PORTS.get(2))) {
+                probes.put(
+                        name + " on port " + port,
+                        CompletableFuture.supplyAsync(() -> answers(HostPort.parse(host, port)), newThread));
+            }
+        });
+        return probes;
     }
 
     static boolean answers(HostPort address) {
@@ -266,7 +286,7 @@ public final class RecoverCommand extends SetupCommand {
             throws IOException, CtlException, InterruptedException {
         evidence.floors()
                 .last()
-                .ifPresent(floor -> terminal.println("This node has last heard of the primary at " + floor.written()
+                .ifPresent(floor -> terminal.println("The primary's last known WAL position is " + floor.written()
                         + " on timeline " + floor.timeline() + "."));
         terminal.println("ALL COMMITS THAT ONLY THE LOST MACHINES HAVE WILL BE MISSING, even synchronous ones."
                 + " No commit is missing if this node was the last primary.");
@@ -275,10 +295,8 @@ public final class RecoverCommand extends SetupCommand {
                     + " will be off, because either would keep one node from accepting writes.");
         }
         String scope = LocalMachine.text(config, "scope");
-        if (!terminal.prompt(
-                        "Are " + others + " switched off, and will they stay off? Then type the cluster's name",
-                        Optional.empty())
-                .equals(scope)) {
+        String question = "Are " + others + " switched off, and will they stay off? Then type the cluster's name";
+        if (!terminal.prompt(question, Optional.empty()).equals(scope)) {
             throw new SetupException("the cluster's name is " + scope + ". Nothing was changed");
         }
     }

@@ -103,7 +103,9 @@ public final class RenewCommand extends SetupCommand {
         }
     }
 
-    /** Renews only a certificate that this CA has issued to that name, so nobody gains a key or a name by it. */
+    /**
+     * Renews only a certificate that this CA has issued to that name, so a renewal never certifies a new key or name.
+     */
     private void renewWitness(QuorumAdmin quorum, ServerList.Server witness)
             throws IOException, GeneralSecurityException, CtlException {
         X509Certificate presented = Channel.certificateAt(HostPort.parse(witness.host(), ServerList.PORTS.get(2)));
@@ -119,7 +121,7 @@ public final class RenewCommand extends SetupCommand {
         }
     }
 
-    /** A witness whose certificate has expired cannot read the DCS, so the operator carries this file. */
+    /** A witness whose certificate has expired cannot read the DCS, so the operator copies this file to it. */
     private Path copyFor(String witness) {
         return configDir.resolve("witness-" + witness + ".crt");
     }
@@ -140,15 +142,18 @@ public final class RenewCommand extends SetupCommand {
         if (offered.isPresent()) {
             X509Certificate renewed = (X509Certificate) CertificateFactory.getInstance("X.509")
                     .generateCertificate(new ByteArrayInputStream(offered.get().getBytes(StandardCharsets.UTF_8)));
-            if (isIssuedByOurCa(renewed)
-                    && renewed.getPublicKey().equals(own.getPublicKey())
-                    && !renewed.getNotAfter()
-                            .toInstant()
-                            .isBefore(own.getNotAfter().toInstant())) {
+            if (isRenewalOf(own, renewed)) {
                 return renewed;
             }
         }
         throw new SetupException("there is no new certificate for this witness yet" + remedy + "and then again here");
+    }
+
+    private boolean isRenewalOf(X509Certificate own, X509Certificate renewed) throws IOException {
+        Instant ownExpiry = own.getNotAfter().toInstant();
+        return isIssuedByOurCa(renewed)
+                && renewed.getPublicKey().equals(own.getPublicKey())
+                && !renewed.getNotAfter().toInstant().isBefore(ownExpiry);
     }
 
     private boolean isIssuedByOurCa(X509Certificate certificate) throws IOException {

@@ -72,7 +72,7 @@ final class Rotation {
             outcome = STOPPED;
         }
         ClusterSettings settings = ClusterSettings.read(config, 0).withNewSecrets();
-        // An intruder can write the list in the DCS, so it can only add machines to this node's own.
+        // An intruder can write the server list in the DCS, so that list may only add machines to the local list.
         ServerList local;
         Set<String> known = new TreeSet<>(pending.recipients());
         Map<String, Object> dynamic = server.dynamicConfiguration();
@@ -110,13 +110,7 @@ final class Rotation {
                 invitation.install(servers);
                 requireAllKnown(invitation, machines, without);
                 requireOnePrimary(invitation);
-                String others = unconfirmedPrivileges(invitation);
-                if (!others.isEmpty()) {
-                    System.out.println(Terminal.harmless("The other machines also have:\n" + others));
-                    if (!confirmed) {
-                        confirm("Are these yours too?");
-                    }
-                }
+                confirmOtherPrivileges(invitation, confirmed);
                 awaitReplay(invitation);
                 rotate(invitation);
             } catch (IOException | CtlException e) {
@@ -127,10 +121,23 @@ final class Rotation {
         }
     }
 
+    private void confirmOtherPrivileges(Invitation invitation, boolean confirmed)
+            throws IOException, InterruptedException {
+        String others = unconfirmedPrivileges(invitation);
+        if (!others.isEmpty()) {
+            System.out.println(Terminal.harmless("The other machines also have:\n" + others));
+            if (!confirmed) {
+                confirm("Are these yours too?");
+            }
+        }
+    }
+
     private List<String> remaining(ServerList local, Set<String> known, List<String> without) throws SetupException {
-        without.stream()
-                .filter(name -> !known.contains(name))
-                .forEach(name -> System.out.println(name + " is not a node of this cluster, or is already removed."));
+        for (String name : without) {
+            if (!known.contains(name)) {
+                System.out.println(name + " is not a node of this cluster, or is already removed.");
+            }
+        }
         List<String> machines =
                 known.stream().filter(name -> !without.contains(name)).toList();
         if (!machines.contains(own.node().name())) {
@@ -163,10 +170,15 @@ final class Rotation {
 
     /** Returns the privileges that the operator has not seen yet, which then count as seen. */
     private String unconfirmedPrivileges(Invitation invitation) throws IOException, InterruptedException {
-        return perform(invitation, Step.LIST_PRIVILEGES, "").values().stream()
-                .flatMap(String::lines)
-                .filter(shown::add)
-                .collect(Collectors.joining("\n"));
+        List<String> unseen = new ArrayList<>();
+        for (String privileges : perform(invitation, Step.LIST_PRIVILEGES, "").values()) {
+            for (String line : privileges.lines().toList()) {
+                if (shown.add(line)) {
+                    unseen.add(line);
+                }
+            }
+        }
+        return String.join("\n", unseen);
     }
 
     private String plan(ClusterSettings settings, List<String> machines) throws IOException {
@@ -219,6 +231,13 @@ final class Rotation {
     }
 
     private void rotate(Invitation invitation) throws IOException, ConfigException, CtlException, InterruptedException {
+        pauseAndStopAgents(invitation);
+        lockOutSuperuser(invitation);
+        replaceSecrets(invitation);
+        startAgentsAndFinish(invitation);
+    }
+
+    private void pauseAndStopAgents(Invitation invitation) throws IOException, InterruptedException {
         invitation.report("Pausing the cluster.");
         pause();
         if (!pending.hasStoppedAgents()) {
@@ -230,19 +249,29 @@ final class Rotation {
         outcome = STOPPED;
         perform(invitation, Step.STOP_AGENT, "");
         requireOnePrimary(invitation);
-        // A superuser can read the new files.
+    }
+
+    /** This must happen before the new secrets are written, because a superuser can read the node's files. */
+    private void lockOutSuperuser(Invitation invitation) throws IOException, InterruptedException {
         perform(invitation, Step.LOCK_SUPERUSER, "");
         endSessions(invitation, Poolers.KEEP);
         String planted = unconfirmedPrivileges(invitation);
         if (!planted.isEmpty()) {
-            throw new SetupException("these have appeared since you confirmed:\n" + planted);
+            throw new SetupException("these settings or roles have appeared since you confirmed:\n" + planted);
         }
+    }
+
+    private void replaceSecrets(Invitation invitation) throws IOException, InterruptedException {
         // Every machine gives up the former quorum before any gets the new secret, so there are never two quorums.
         perform(invitation, Step.ERASE_QUORUM, "");
         perform(invitation, Step.DISTRUST_BACKUPS, "");
         invitation.report("Replacing the certificates and the secrets.");
         perform(invitation, Step.REPLACE_FILES, "");
         perform(invitation, Step.SET_PASSWORDS, "");
+    }
+
+    private void startAgentsAndFinish(Invitation invitation)
+            throws IOException, ConfigException, CtlException, InterruptedException {
         invitation.report("Starting the agents.");
         perform(invitation, Step.START_AGENT, "");
         List<String> notes = new ArrayList<>();
@@ -311,7 +340,11 @@ final class Rotation {
         for (int attempt = 1; attempt <= WRITE_ATTEMPTS; attempt++) {
             Cluster.SharedConfig seen = sharedConfig(connector);
             Map<String, Object> next = new LinkedHashMap<>(seen.document());
-            next.compute("pause", (key, value) -> pause ? true : null);
+            if (pause) {
+                next.put("pause", true);
+            } else {
+                next.remove("pause");
+            }
             if (cluster(connector).updateConfig(seen, next)) {
                 return;
             }
@@ -328,9 +361,7 @@ final class Rotation {
                 ClusterState state = cluster(connector).state();
                 if (state.leader().isPresent()
                         && cluster(connector).config().isPresent()
-                        && nodes.stream()
-                                .allMatch(node -> node.witness()
-                                        || state.member(node.name()).isPresent())) {
+                        && hasAllDatabaseNodes(state)) {
                     return;
                 }
                 problem = "the leader or a member is missing";
@@ -343,10 +374,15 @@ final class Rotation {
                 + problem + "); 'journalctl -u pgregent' on each node shows what its agent waits for");
     }
 
+    private boolean hasAllDatabaseNodes(ClusterState state) {
+        return nodes.stream().filter(node -> !node.witness()).allMatch(node -> state.member(node.name())
+                .isPresent());
+    }
+
     private String summary(List<String> notes) {
         return """
 
-                The secrets are replaced on %s. The files of other machines no longer open these nodes.
+                The secrets are replaced on %s. The files of other machines no longer give access to these nodes.
                 %s
                 Give the clients %s in place of the bundle, so that they stop trusting the former CA.
                 The new passwords are in %s.""".formatted(

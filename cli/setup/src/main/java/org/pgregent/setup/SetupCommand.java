@@ -10,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 import org.pgregent.config.ClientConfig;
@@ -91,9 +90,11 @@ abstract class SetupCommand implements Callable<Integer> {
     /** Reads a token from the terminal without echo, or from standard input. */
     static String readToken() throws IOException {
         Optional<Console> console = Optional.ofNullable(System.console());
-        return console.isPresent()
-                ? new String(Objects.requireNonNullElse(console.get().readPassword("Token: "), new char[0]))
-                : readLine();
+        if (console.isEmpty()) {
+            return readLine();
+        }
+        char[] token = console.get().readPassword("Token: ");
+        return token == null ? "" : new String(token);
     }
 
     static String readLine() throws IOException {

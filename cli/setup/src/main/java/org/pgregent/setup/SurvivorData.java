@@ -127,7 +127,7 @@ final class SurvivorData {
             fetched = Optional.of(result);
             omissions.addAll(result.omissions());
             if (!result.files().isEmpty()) {
-                terminal.println("The archive continues it up to " + describe(result.end()));
+                terminal.println("The archive continues this node's WAL up to " + describe(result.end()));
             } else if (omissions.isEmpty()) {
                 terminal.println("The archive has no later WAL.");
             }
@@ -162,8 +162,9 @@ final class SurvivorData {
     synchronized Timeline install() throws PostgresException, IOException, InterruptedException {
         if (fetched.isPresent() && !fetched.get().files().isEmpty()) {
             if (!wal.end().end().equals(own.orElseThrow().end())) {
-                throw new SetupException("this node has got more WAL meanwhile, so the archive must be compared with"
-                        + " it again: repeat this command. The agent and PostgreSQL are stopped");
+                throw new SetupException(
+                        "this node has received more WAL meanwhile, so the archive must be compared with"
+                                + " it again: repeat this command. The agent and PostgreSQL are stopped");
             }
             archive.orElseThrow().install(fetched.get());
         }
@@ -182,15 +183,22 @@ final class SurvivorData {
         Optional<LocalWal.End> expected =
                 fetched.map(ArchiveCatchUp.Fetched::end).or(() -> own);
         Lsn confirmed = expected.map(end -> end.end().position()).orElse(Lsn.ZERO);
-        Optional<Instant> read =
-                replayed.isBefore(confirmed) ? Optional.empty() : expected.flatMap(LocalWal.End::lastCommit);
-        // PostgreSQL's time may be that of a rollback, and it has none if the replay began after the last commit.
-        Optional<Instant> lastCommit =
-                replayed.equals(confirmed) ? read : lastReplayedTransaction().or(() -> read);
-        terminal.println(lastCommit
-                .map(time -> "The data ends with the commit of %s, and the WAL at %s.".formatted(time, replayed))
-                .orElse("The data ends at %s. Its last commit is older than the WAL that is left."
-                        .formatted(replayed)));
+        Optional<Instant> lastCommit = Optional.empty();
+        if (!replayed.equals(confirmed)) {
+            // PostgreSQL's time is used only if the replay ended elsewhere than expected. It may be the time of a
+            // rollback, and it is missing if the replay began after the last commit.
+            lastCommit = lastReplayedTransaction();
+        }
+        if (lastCommit.isEmpty() && !replayed.isBefore(confirmed)) {
+            lastCommit = expected.flatMap(LocalWal.End::lastCommit);
+        }
+        if (lastCommit.isPresent()) {
+            terminal.println(
+                    "The data ends with the commit of %s, and the WAL at %s.".formatted(lastCommit.get(), replayed));
+        } else {
+            terminal.println(
+                    "The data ends at %s. Its last commit is older than the WAL that is left.".formatted(replayed));
+        }
         omissions.forEach(terminal::println);
         if (replayed.isBefore(confirmed)) {
             throw new SetupException(

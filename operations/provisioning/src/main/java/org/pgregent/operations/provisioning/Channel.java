@@ -43,7 +43,7 @@ public final class Channel implements AutoCloseable {
     /**
      * The conditions that the joining machine must check. It replies with its {@link Resources}.
      *
-     * @param pooler that section of the dynamic configuration
+     * @param pooler the pooler section of the dynamic configuration
      * @param recoveries the runs of {@code regent recover} that have led to the inviter's quorum, as JSON
      */
     public record Offer(int postgresVersion, List<HostPort> mustReach, Map<String, Object> pooler, String recoveries) {}
@@ -141,13 +141,14 @@ public final class Channel implements AutoCloseable {
                                 + " sent: use the newest token. If this is the newest,"
                                 + " another machine intercepts the connection");
             }
-            throw new SetupException(
-                    token.isExpired()
-                            ? "the token expired at " + token.expiry() + ": repeat the command that printed it"
-                            : "cannot connect to " + token.inviter() + " (" + e.getMessage()
-                                    + "): open that port in the firewall,"
-                                    + " and check that the command that printed the token is"
-                                    + " still waiting there. It exits when all invited machines have joined");
+            if (token.isExpired()) {
+                throw new SetupException(
+                        "the token expired at " + token.expiry() + ": repeat the command that printed it");
+            }
+            throw new SetupException("cannot connect to " + token.inviter() + " (" + e.getMessage()
+                    + "): open that port in the firewall,"
+                    + " and check that the command that printed the token is"
+                    + " still waiting there. It exits when all invited machines have joined");
         }
     }
 
@@ -237,13 +238,14 @@ public final class Channel implements AutoCloseable {
     /** Reads the inviter's next message, and meanwhile passes on and confirms its progress reports. */
     public <T extends Record> T await(Class<T> type, Consumer<String> onProgress) throws IOException {
         String message = read();
-        for (; is(message, Progress.class); message = read()) {
+        while (is(message, Progress.class)) {
             String text = parse(message, Progress.class).text();
             if (!text.equals(progress)) {
                 progress = text;
                 onProgress.accept(text);
             }
             send(new Ready());
+            message = read();
         }
         return parse(message, type);
     }
@@ -278,12 +280,11 @@ public final class Channel implements AutoCloseable {
 
     /** Describes a failure of the conversation. A broken connection's own message is often empty. */
     public static String describe(Exception e) {
-        return e instanceof EOFException
-                        || e instanceof SocketException
-                        || e instanceof SSLException
-                        || e instanceof SocketTimeoutException
-                ? "the connection to the other machine was lost"
-                : SetupException.describe(e);
+        boolean connectionLost = e instanceof EOFException
+                || e instanceof SocketException
+                || e instanceof SSLException
+                || e instanceof SocketTimeoutException;
+        return connectionLost ? "the connection to the other machine was lost" : SetupException.describe(e);
     }
 
     /** Reports the reason to the other machine if possible, and closes the connection. */

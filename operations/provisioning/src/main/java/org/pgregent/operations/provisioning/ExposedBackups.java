@@ -12,8 +12,9 @@ public final class ExposedBackups {
     private ExposedBackups() {}
 
     /**
-     * Changes the configuration with which the stopped agent will fill the new DCS, where a thief cannot undo it. It
-     * also does so without a repository, because a thief could have disabled the backups.
+     * Marks the repository as untrusted in the configuration that the stopped agent will write to the new DCS, where a
+     * thief cannot change it. The mark is set even if no repository is configured, because a thief could have disabled
+     * the backups.
      */
     public static void distrust(LocalServer server) throws IOException, InterruptedException {
         Map<String, Object> dynamic = server.dynamicConfiguration();

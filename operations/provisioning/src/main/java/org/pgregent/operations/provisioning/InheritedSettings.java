@@ -12,10 +12,10 @@ import org.pgregent.pg.config.BackupSettings;
 import org.pgregent.pg.config.PoolerSettings;
 
 /**
- * Divides a lost cluster's dynamic configuration into what a rebuilt cluster keeps and what it does not. It keeps
- * nothing that runs a program or contacts another machine, because it may be a copy beside its original.
+ * Divides a lost cluster's dynamic configuration into what a rebuilt cluster keeps and what it does not. Settings
+ * that run a program or contact another machine are dropped, because the original cluster may still be running.
  *
- * @param kept without PostgreSQL's parameters and rules
+ * @param kept the settings that are kept, without PostgreSQL's parameters and rules
  * @param dropped the full names of the other keys
  */
 public record InheritedSettings(Map<String, Object> kept, List<String> dropped) {
@@ -31,7 +31,7 @@ public record InheritedSettings(Map<String, Object> kept, List<String> dropped) 
     private static final Pattern KEPT_IN_POSTGRESQL =
             Pattern.compile("use_slots|use_pg_rewind|remove_data_directory_on_\\w+");
 
-    /** The command decides about these, and reports on them. */
+    /** {@code regent init} handles and reports these keys separately. */
     private static final Set<String> HANDLED_ELSEWHERE = Set.of(
             "postgresql",
             PoolerSettings.KEY,

@@ -18,7 +18,10 @@ import org.pgregent.operations.backup.LocalWal;
 import org.pgregent.pg.process.Programs;
 import org.pgregent.pg.process.VersionedBinDir;
 
-/** The PostgreSQL server of this node. Only the user postgres touches its files, which could be links to root's. */
+/**
+ * The PostgreSQL server of this node. Its files are accessed as the user postgres, because they could be symbolic links
+ * to root's files.
+ */
 public final class LocalServer {
 
     /** The Unix socket needs no password, so this works whichever secrets are in effect. */
@@ -31,7 +34,7 @@ public final class LocalServer {
 
     /**
      * After a power failure, postmaster.pid may name another process of the same user, which pg_ctl takes for the
-     * server. A process whose directory is hidden still counts.
+     * server. A process whose working directory cannot be read counts as the server.
      */
     private static final String STATUS = """
             "$1" status -D "$2" || exit
@@ -55,10 +58,8 @@ public final class LocalServer {
 
     public boolean isRunning() throws IOException, InterruptedException {
         String pgCtl = Path.of(binDir, "pg_ctl").toString();
-        return LocalMachine.postgres()
-                        .shell(STATUS, new byte[0], pgCtl, dataDir)
-                        .code()
-                == 0;
+        Subprocess.Result status = LocalMachine.postgres().shell(STATUS, new byte[0], pgCtl, dataDir);
+        return status.code() == 0;
     }
 
     /** Returns the titles of the postmaster's children by their process IDs. */

@@ -14,9 +14,7 @@ public record Node(String name, String address, int port, boolean witness) {
 
     public Node {
         requireName("node name", name);
-        if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}")
-                || new HostPort(address, port).isWildcard()
-                || address.contains(":") && !IPAddress.isValidIPv6(address)) {
+        if (!isValidAddress(address, port)) {
             throw new IllegalArgumentException("the address '" + address
                     + "' is invalid: specify the IP address or host name at"
                     + " which the other nodes reach this one, without a port");
@@ -24,6 +22,13 @@ public record Node(String name, String address, int port, boolean witness) {
         if (port < 1024 || port > 65535) {
             throw new IllegalArgumentException("the port " + port + " is invalid: use one from 1024 to 65535");
         }
+    }
+
+    private static boolean isValidAddress(String address, int port) {
+        if (!address.matches("[A-Za-z0-9:][A-Za-z0-9.:-]{0,252}") || new HostPort(address, port).isWildcard()) {
+            return false;
+        }
+        return !address.contains(":") || IPAddress.isValidIPv6(address);
     }
 
     static void requireName(String what, String name) {

@@ -22,7 +22,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.stream.Stream;
 import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.Document;
 import org.pgregent.config.source.YamlText;
@@ -91,7 +90,7 @@ public final class NodeFiles {
                 Authority.pem(ca.issue(node, key)));
     }
 
-    /** Returns the files' contents by name. The agent's own file is last, because it cannot start without that. */
+    /** Returns the files' contents by name. node.yml is last, because the agent cannot start without it. */
     public static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
             throws IOException {
         ServerList servers = ServerList.parse(install.servers());
@@ -140,6 +139,12 @@ public final class NodeFiles {
         restapi.putAll(ordered("cafile", ca, "certfile", certificate, "keyfile", key, "verify_members", true));
         document.put("restapi", restapi);
 
+        document.put("postgresql", postgresqlSection(node, settings, layout, ca, certificate, key));
+        return document;
+    }
+
+    private static Map<String, Object> postgresqlSection(
+            Node node, ClusterSettings settings, Layout layout, String ca, String certificate, String key) {
         String address = node.at(node.port()).toString();
         Map<String, Object> postgresql = ordered("listen", address, "connect_address", address);
         postgresql.put("data_dir", layout.data().toString());
@@ -149,13 +154,13 @@ public final class NodeFiles {
         Map<String, Object> superuser = credentials(settings.superuser());
         Map<String, Object> replication = credentials(settings.replication());
         // Only nodes have a certificate from this CA. Clients older than PostgreSQL 15 cannot verify an IP address.
-        Stream.of(superuser, replication)
-                .forEach(user ->
-                        user.putAll(ordered("sslmode", "verify-ca", "sslrootcert", ca, "require_auth", "!password")));
+        Map<String, Object> verification =
+                ordered("sslmode", "verify-ca", "sslrootcert", ca, "require_auth", "!password");
+        superuser.putAll(verification);
+        replication.putAll(verification);
         postgresql.put("authentication", ordered("superuser", superuser, "replication", replication));
         postgresql.put("parameters", ordered("ssl", "on", "ssl_cert_file", certificate, "ssl_key_file", key));
-        document.put("postgresql", postgresql);
-        return document;
+        return postgresql;
     }
 
     private static Map<String, Object> credentials(ClusterSettings.User user) {
@@ -167,7 +172,7 @@ public final class NodeFiles {
      * place of an adopted database.
      *
      * @param adopted the dynamic configuration that is taken from an existing server; empty for a new one
-     * @param parameters those of a new cluster
+     * @param parameters the PostgreSQL parameters of a new cluster
      */
     public static String bootstrap(
             ClusterSettings settings,

@@ -47,7 +47,7 @@ public final class NodeRotation {
         LIST_PRIVILEGES,
         /** Returns, on the primary, the WAL position. */
         POSITION,
-        /** Takes that position. */
+        /** Waits until the server has replayed the WAL position in the argument. */
         AWAIT_REPLAY,
         AWAIT_PAUSE,
         STOP_AGENT,
@@ -137,20 +137,7 @@ public final class NodeRotation {
         ServerList servers = ServerList.parse(install.servers());
         settings = Optional.of(next);
         files.putAll(NodeFiles.keysAndServers(keys.getPrivate(), install));
-        Map<String, Object> values = new LinkedHashMap<>();
-        values.put(
-                "zookeeper.embedded.id", servers.find(node.name()).orElseThrow().id());
-        values.put("zookeeper.embedded.secret", next.quorumSecret());
-        if (!node.witness()) {
-            values.put("restapi.authentication.password", next.rest().password());
-            values.put("ctl.authentication.password", next.rest().password());
-            values.put(
-                    "postgresql.authentication.superuser.password",
-                    next.superuser().password());
-            values.put(
-                    "postgresql.authentication.replication.password",
-                    next.replication().password());
-        }
+        Map<String, Object> values = changedValues(next, servers);
         for (Path file : ConfigSource.files(configDir)) {
             String before = Files.readString(file);
             String after = edited(file, before, values);
@@ -166,7 +153,25 @@ public final class NodeRotation {
         }
     }
 
-    /** Returns the text with the new values, after checking that it means the same otherwise. */
+    private Map<String, Object> changedValues(ClusterSettings next, ServerList servers) {
+        Map<String, Object> values = new LinkedHashMap<>();
+        values.put(
+                "zookeeper.embedded.id", servers.find(node.name()).orElseThrow().id());
+        values.put("zookeeper.embedded.secret", next.quorumSecret());
+        if (!node.witness()) {
+            values.put("restapi.authentication.password", next.rest().password());
+            values.put("ctl.authentication.password", next.rest().password());
+            values.put(
+                    "postgresql.authentication.superuser.password",
+                    next.superuser().password());
+            values.put(
+                    "postgresql.authentication.replication.password",
+                    next.replication().password());
+        }
+        return values;
+    }
+
+    /** Returns the text with the new values, after checking that no other setting has changed. */
     public static String edited(Path file, String text, Map<String, Object> values) throws SetupException {
         try {
             Document expected = parse(text);
@@ -281,7 +286,7 @@ public final class NodeRotation {
             lines.addAll(privilegedSettings("ALTER SYSTEM, ", Map.of("postgresql", Map.of("parameters", altered))));
             local.sql(PRIVILEGED_ROLES).lines().forEach(role -> lines.add("  role " + role));
             local.sql(FILE_FUNCTIONS).lines().forEach(grant -> lines.add("  role " + grant));
-            // PasswordChange locks the first of these, and takes from the second what it does not need.
+            // PasswordChange locks the superuser, and revokes the replication role's unneeded privileges.
             for (String user : List.of("superuser", "replication")) {
                 config.text("postgresql.authentication." + user + ".username")
                         .ifPresent(name -> lines.remove("  role " + Json.spaced(name)));

@@ -12,7 +12,8 @@ import org.pgregent.pg.sql.LocalSql;
 import org.pgregent.pg.sql.PoolerPassword;
 
 /**
- * Replaces the passwords that a node's files give away, and ends what the former ones have opened on the local server.
+ * Replaces the passwords that are stored in a node's files, and terminates the local server's sessions that used the
+ * old passwords.
  *
  * @param members the IP addresses of the machines that remain in the cluster
  */
@@ -80,8 +81,9 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
     }
 
     /**
-     * Leaves no former password that can read the node's files. The standbys keep theirs, so that they receive this
-     * change even if they reconnect. So do the poolers, whose role reveals nothing that a base backup would not.
+     * Removes the superuser's password, so that no old password gives access to the node's files. The replication role
+     * keeps its password, so that the standbys receive this change even if they reconnect. The pooler's role keeps its
+     * password too, because it can read no more than a base backup contains.
      */
     void lockSuperuser() throws IOException, InterruptedException {
         alterRoles(
@@ -105,8 +107,9 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
     }
 
     /**
-     * Runs the statements, and takes from the other two roles what a thief may have granted them as the superuser.
-     * Meanwhile they cannot log in. Unlike a new password, that is nothing that their sessions can undo.
+     * Runs the statements, and revokes the privileges that a thief may have granted to the replication and pooler
+     * roles. Both roles are set to NOLOGIN meanwhile, because their sessions can undo a password change, but not
+     * NOLOGIN.
      */
     private void alterRoles(String statements) throws IOException, InterruptedException {
         String restrict = "";
@@ -161,7 +164,10 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
                 poolers == Poolers.KEEP);
     }
 
-    /** The logins come first, because one that finishes meanwhile is then found among the sessions. */
+    /**
+     * Terminates the backends that are still authenticating, and then the sessions. In this order, a backend that
+     * completes authentication meanwhile is found among the sessions.
+     */
     void endSessions(Poolers poolers) throws IOException, InterruptedException {
         endLogins();
         String terminated = server.sql(termination(poolers));
@@ -170,14 +176,12 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
 
     /**
      * A backend reads the verifier when the login begins, and accepts that password until authentication_timeout. SQL
-     * cannot find it, but its process title names the role, even with update_process_title off.
+     * cannot find such a backend, but its process title names the role, even with update_process_title off.
      */
     private void endLogins() throws IOException, InterruptedException {
         Set<String> unfinished = new TreeSet<>();
         for (Map.Entry<String, String> process : server.processTitles().entrySet()) {
-            if (roles().stream()
-                    .anyMatch(role -> process.getValue().contains(": " + role + " ")
-                            || process.getValue().contains(": walsender " + role + " "))) {
+            if (namesChangedRole(process.getValue())) {
                 unfinished.add(process.getKey());
             }
         }
@@ -192,6 +196,11 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
                 return;
             }
         }
+    }
+
+    private boolean namesChangedRole(String title) {
+        return roles().stream()
+                .anyMatch(role -> title.contains(": " + role + " ") || title.contains(": walsender " + role + " "));
     }
 
     private void awaitExit(Set<String> pids) throws IOException, InterruptedException {

@@ -35,8 +35,8 @@ public final class PendingRotation {
     }
 
     /**
-     * Returns the new CA, and writes the bundle. An earlier one is used again unless a machine that has its key is
-     * gone.
+     * Returns the new CA, and writes the bundle. The CA of an earlier attempt is reused, unless its key was sent to a
+     * machine that is now excluded.
      */
     public Authority authority(String scope, List<String> machines) throws IOException, GeneralSecurityException {
         Set<X509Certificate> bundle = new LinkedHashSet<>(

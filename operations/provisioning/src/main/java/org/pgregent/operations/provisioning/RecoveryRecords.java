@@ -21,8 +21,8 @@ public record RecoveryRecords(Path directory) {
     }
 
     /**
-     * Returns the recoveries that have led to the quorum with this secret, oldest first. One that is signed with it was
-     * interrupted, and does not count.
+     * Returns the recoveries that have led to the quorum with this secret, oldest first. A recovery that is signed with
+     * this secret was interrupted, and does not count.
      */
     public List<QuorumRecovery> history(String quorumSecret) throws IOException, InterruptedException {
         return recorded().stream()

@@ -12,7 +12,7 @@ import org.pgregent.host.MemoryLimit;
 import org.pgregent.pg.config.BackupSettings;
 
 /**
- * What a database node has to offer.
+ * The resources of a database node, from which PostgreSQL's parameters are derived.
  *
  * @param memory in bytes, or zero if it is unknown; likewise {@code disk}, the free space
  * @param statistics whether pg_stat_statements is installed
@@ -57,23 +57,14 @@ public record Resources(long memory, long disk, boolean statistics) {
         if (!tune) {
             return parameters;
         }
-        parameters.putAll(Map.of(
-                "log_line_prefix",
-                "%m [%p] %q%u@%d %a %h ",
-                "log_min_duration_statement",
-                "1s",
-                "log_parameter_max_length",
-                0,
-                "log_lock_waits",
-                "on",
-                "log_checkpoints",
-                "on",
-                "log_temp_files",
-                "10MB",
-                "log_autovacuum_min_duration",
-                "10s",
-                "track_io_timing",
-                "on"));
+        parameters.put("log_line_prefix", "%m [%p] %q%u@%d %a %h ");
+        parameters.put("log_min_duration_statement", "1s");
+        parameters.put("log_parameter_max_length", 0);
+        parameters.put("log_lock_waits", "on");
+        parameters.put("log_checkpoints", "on");
+        parameters.put("log_temp_files", "10MB");
+        parameters.put("log_autovacuum_min_duration", "10s");
+        parameters.put("track_io_timing", "on");
         if (statistics) {
             // Utility statements include those that set passwords.
             parameters.putAll(Map.of(

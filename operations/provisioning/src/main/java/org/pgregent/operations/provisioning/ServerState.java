@@ -41,15 +41,32 @@ public record ServerState(Kind kind, String detail) {
         return kind == Kind.PRIMARY || kind == Kind.STANDBY ? Long.parseLong(detail) : 0;
     }
 
-    /** The rotation erases the keys that tell a former primary from the current one, so it must leave no doubt. */
+    /**
+     * Throws unless exactly one primary runs, on the latest timeline. The rotation erases the DCS keys that distinguish
+     * the current primary from a former primary.
+     */
     public static void requireOnePrimary(Map<String, ServerState> states) throws SetupException {
+        requireNoUpgradeOrRestore(states);
+        List<String> primaries = named(states, Kind.PRIMARY);
+        requireAllRunning(states, primaries);
+        if (primaries.size() != 1) {
+            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
+                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
+        }
+        requireLatestTimeline(states, primaries.get(0));
+    }
+
+    private static void requireNoUpgradeOrRestore(Map<String, ServerState> states) throws SetupException {
         List<String> held = named(states, Kind.BETWEEN_GENERATIONS);
         if (!held.isEmpty()) {
             throw new SetupException("an upgrade or a restore keeps PostgreSQL stopped on " + String.join(", ", held)
                     + ", and it must not be started manually. If 'regentctl health' shows that it is held as the way"
-                    + " back, run 'regentctl upgrade --finish' first; otherwise wait until that work has ended");
+                    + " back, run 'regentctl upgrade --finish' first; otherwise wait for the upgrade or restore");
         }
-        List<String> primaries = named(states, Kind.PRIMARY);
+    }
+
+    private static void requireAllRunning(Map<String, ServerState> states, List<String> primaries)
+            throws SetupException {
         List<String> toStart = new ArrayList<>();
         for (Map.Entry<String, ServerState> node : states.entrySet()) {
             ServerState state = node.getValue();
@@ -70,11 +87,9 @@ public record ServerState(Kind kind, String detail) {
         if (!toStart.isEmpty()) {
             throw new SetupException(String.join(".\n", toStart));
         }
-        if (primaries.size() != 1) {
-            throw new SetupException("exactly one of " + String.join(", ", states.keySet())
-                    + " must run the primary, but " + primaries.size() + " do: see 'regentctl health'");
-        }
-        String primary = primaries.get(0);
+    }
+
+    private static void requireLatestTimeline(Map<String, ServerState> states, String primary) throws SetupException {
         long timeline = Objects.requireNonNull(states.get(primary)).timeline();
         for (Map.Entry<String, ServerState> node : states.entrySet()) {
             if (node.getValue().timeline() > timeline) {
