@@ -8,7 +8,7 @@ import org.pgregent.admin.model.BackupList.Ending;
 import org.pgregent.admin.model.BackupList.Range;
 import org.pgregent.admin.model.DataReplaced;
 
-/** Puts the content of a repository into words. */
+/** Formats the content of a backup repository for display. */
 final class BackupListing {
 
     /** A server that archives begins a new segment for its shutdown checkpoint, which follows this header. */

@@ -102,12 +102,18 @@ abstract class CtlCommand implements Callable<Integer> {
      */
     Optional<String> nearestAgent(Optional<String> cluster) throws CtlException {
         ClientConfig config = connector().config();
-        boolean configured =
-                !overridesDcs() && group.isEmpty() && (cluster.isEmpty() || cluster.equals(config.scope()));
-        return connector().apiUrl().or(() -> config.text("restapi.connect_address")
+        Optional<String> apiUrl = connector().apiUrl();
+        if (apiUrl.isPresent()) {
+            return apiUrl;
+        }
+        boolean otherCluster = cluster.isPresent() && !cluster.equals(config.scope());
+        if (overridesDcs() || group.isPresent() || otherCluster) {
+            return Optional.empty();
+        }
+        String scheme = config.text("restapi.certfile").isPresent() ? "https://" : "http://";
+        return config.text("restapi.connect_address")
                 .or(() -> config.text("restapi.listen"))
-                .filter(address -> configured)
-                .map(address -> (config.text("restapi.certfile").isPresent() ? "https://" : "http://") + address));
+                .map(address -> scheme + address);
     }
 
     /**
@@ -162,12 +168,13 @@ abstract class CtlCommand implements Callable<Integer> {
      */
     ClusterState lastKnownState(Optional<String> name) throws CtlException {
         ClientConfig config = connector().config();
-        Map<String, Object> document = config.embeddedHosts().isEmpty() || overridesDcs() || group.isPresent()
-                ? Map.of()
-                : config.stateDir().flatMap(CtlCommand::askLocalAgent).orElse(Map.of());
-        if (name.or(config::scope)
-                .filter(scope -> scope.equals(document.get("scope")))
-                .isEmpty()) {
+        if (config.embeddedHosts().isEmpty() || overridesDcs() || group.isPresent()) {
+            return cluster(name).state();
+        }
+        Map<String, Object> document =
+                config.stateDir().flatMap(CtlCommand::askLocalAgent).orElse(Map.of());
+        Optional<String> scope = name.or(config::scope);
+        if (scope.isEmpty() || !scope.get().equals(document.get("scope"))) {
             return cluster(name).state();
         }
         if (document.containsKey("age")) {
@@ -199,8 +206,8 @@ abstract class CtlCommand implements Callable<Integer> {
     }
 
     /**
-     * Interprets the arguments [CLUSTER] [MEMBER...]. A first one that names a member, and no cluster, is added to the
-     * members.
+     * Interprets the arguments [CLUSTER] [MEMBER...]. If the first argument names a member and not a cluster, it is
+     * added to the members.
      */
     Optional<String> clusterName(Optional<String> first, List<String> members) throws CtlException {
         if (first.isEmpty()
@@ -209,13 +216,16 @@ abstract class CtlCommand implements Callable<Integer> {
             return first;
         }
         ClusterState own = cluster(Optional.empty()).state();
-        if (own.member(first.get()).isEmpty()
-                || own.scope().equals(first.get())
-                || connector().apiUrl().isEmpty()
-                        && !cluster(first).state().members().isEmpty()) {
+        if (own.member(first.get()).isEmpty() || own.scope().equals(first.get()) || existsInDcs(first)) {
             return first;
         }
         members.add(0, first.get());
         return Optional.empty();
+    }
+
+    /** Returns false with --api-url, because the DCS is not read then. */
+    private boolean existsInDcs(Optional<String> name) throws CtlException {
+        return connector().apiUrl().isEmpty()
+                && !cluster(name).state().members().isEmpty();
     }
 }

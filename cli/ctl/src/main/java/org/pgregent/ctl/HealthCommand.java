@@ -1,6 +1,7 @@
 package org.pgregent.ctl;
 
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -113,24 +114,33 @@ final class HealthCommand extends CtlCommand {
         return answer.getNow(HealthReport.of(HealthReport.State.UNKNOWN, unknown.published(), why, Optional.empty()));
     }
 
-    /** The machines of 'regent init' all use the same port, so their agents can be found without a quorum. */
     private List<String> otherAgents(Optional<String> nearest) {
         try {
-            List<String> hosts = connector().config().embeddedHosts();
-            Stream<String> urls = connector().apiUrl().isPresent()
-                    ? Stream.empty()
-                    : nearest.isPresent()
-                                    && configFile()
-                                            .filter(directory -> Files.exists(directory.resolve(ServerList.FILE)))
-                                            .isPresent()
-                            ? hosts.stream().map(host -> nearest.get()
-                                    .replaceFirst("//.*:", Matcher.quoteReplacement("//" + host + ":")))
-                            : cluster(name).state().members().stream().flatMap(member -> member.api().stream());
-            return urls.filter(url -> !nearest.equals(Optional.of(url))).toList();
+            return agentUrls(nearest)
+                    .filter(url -> !nearest.equals(Optional.of(url)))
+                    .toList();
         } catch (CtlException e) {
             failures.add(String.valueOf(e.getMessage()));
             return List.of();
         }
+    }
+
+    private Stream<String> agentUrls(Optional<String> nearest) throws CtlException {
+        List<String> hosts = connector().config().embeddedHosts();
+        if (connector().apiUrl().isPresent()) {
+            return Stream.empty();
+        }
+        if (nearest.isPresent() && hasServerList()) {
+            // The machines of 'regent init' all use the same port, so their agents can be found without a quorum.
+            String url = nearest.get();
+            return hosts.stream().map(host -> url.replaceFirst("//.*:", Matcher.quoteReplacement("//" + host + ":")));
+        }
+        return cluster(name).state().members().stream().flatMap(member -> member.api().stream());
+    }
+
+    private boolean hasServerList() throws CtlException {
+        Optional<Path> directory = configFile();
+        return directory.isPresent() && Files.exists(directory.get().resolve(ServerList.FILE));
     }
 
     private CompletableFuture<Void> askAll(List<String> urls) {

@@ -55,7 +55,7 @@ final class LogsCommand extends CtlCommand {
         if (postgres && pooler) {
             throw new CtlException("--postgres and --pooler are mutually exclusive options");
         }
-        String url = agent() + "/regent/logs?of=" + (postgres ? "postgres" : pooler ? "pooler" : "agent");
+        String url = agent() + "/regent/logs?of=" + logName();
         String cursor = print(url, count);
         boolean failing = false;
         while (follow && !terminal().out().checkError()) {
@@ -73,10 +73,17 @@ final class LogsCommand extends CtlCommand {
         return 0;
     }
 
+    private String logName() {
+        if (postgres) {
+            return "postgres";
+        }
+        return pooler ? "pooler" : "agent";
+    }
+
     /** The local agent is found without the DCS. */
     private String agent() throws CtlException {
         String member = names.get(names.size() - 1);
-        Optional<String> cluster = names.stream().limit(names.size() - 1L).findFirst();
+        Optional<String> cluster = names.size() > 1 ? Optional.of(names.get(0)) : Optional.empty();
         Optional<String> nearest = nearestAgent(cluster);
         if (nearest.isPresent()
                 && !overridesDcs()
@@ -96,14 +103,7 @@ final class LogsCommand extends CtlCommand {
             MemberApi.Answer answer = connector().api().get(url);
             Map<String, Object> log = Json.object(answer.body()).orElse(Map.of());
             if (!(log.get("lines") instanceof List<?> lines) || log.containsKey("error")) {
-                throw new CtlException(String.valueOf(log.getOrDefault(
-                        "error",
-                        answer.isOk()
-                                ? "that member runs Patroni, which does not serve its logs"
-                                : "the log was refused, " + answer.describe()
-                                        + (answer.status() == 401
-                                                ? ": use a configuration file with restapi.authentication"
-                                                : ""))));
+                throw new CtlException(String.valueOf(log.getOrDefault("error", describeRefusal(answer))));
             }
             lines.stream().skip(Math.max(0, lines.size() - most)).forEach(line -> terminal()
                     .println(String.valueOf(line)));
@@ -111,5 +111,13 @@ final class LogsCommand extends CtlCommand {
         } catch (IOException e) {
             throw new CtlException("the agent does not answer: " + FailureMessages.of(e));
         }
+    }
+
+    private static String describeRefusal(MemberApi.Answer answer) {
+        if (answer.isOk()) {
+            return "that member runs Patroni, which does not serve its logs";
+        }
+        String remedy = answer.status() == 401 ? ": use a configuration file with restapi.authentication" : "";
+        return "the log was refused, " + answer.describe() + remedy;
     }
 }

@@ -32,12 +32,7 @@ final class PageCommand extends CtlCommand {
         if (days < 1 || days > DAYS_MAX) {
             throw new CtlException("--days " + days + " is invalid: use 1 to " + DAYS_MAX);
         }
-        Optional<String> nearest = nearestAgent(name);
-        String url = nearest.isPresent()
-                ? nearest.get()
-                : MemberSelection.api(cluster(name).state().leaderFirst().stream()
-                        .findFirst()
-                        .orElseThrow(() -> new CtlException("the cluster has no members")));
+        String url = agentUrl();
         Optional<String> token = connector().config().credentials().map(credentials -> new PageToken(credentials)
                 .validUntil(Instant.now().plus(Duration.ofDays(days))));
         terminal().println(url + "/regent/" + token.map("#token="::concat).orElse(""));
@@ -45,5 +40,15 @@ final class PageCommand extends CtlCommand {
             terminal().printError("There is no token, because the configuration has no restapi.authentication.");
         }
         return 0;
+    }
+
+    private String agentUrl() throws CtlException {
+        Optional<String> nearest = nearestAgent(name);
+        if (nearest.isPresent()) {
+            return nearest.get();
+        }
+        return MemberSelection.api(cluster(name).state().leaderFirst().stream()
+                .findFirst()
+                .orElseThrow(() -> new CtlException("the cluster has no members")));
     }
 }

@@ -65,12 +65,7 @@ final class PoolerCommand extends CtlCommand {
         } else if (action == Action.status) {
             return show(Poolers.of(cluster.state(), connector().api()));
         }
-        boolean disconnects = now.enabled() && (action == Action.disable || port.orElse(now.port()) != now.port());
-        if (disconnects
-                && !force
-                && !terminal().confirm("This disconnects all clients of port " + now.port() + ". Continue?")) {
-            throw new CtlException.Aborted();
-        }
+        confirmDisconnection(now);
         if (action == Action.enable && !now.enabled()) {
             terminal().println(Poolers.WARNING);
         }
@@ -86,10 +81,22 @@ final class PoolerCommand extends CtlCommand {
         if (!cluster.updateConfig(before, after)) {
             throw new CtlException("the configuration was changed meanwhile: repeat this command");
         }
-        terminal().println("The agents are " + (action == Action.enable ? "starting" : "stopping") + " their poolers.");
-        return action == Action.enable
-                ? show(Poolers.await(cluster.state(), connector().api()))
-                : 0;
+        if (action == Action.disable) {
+            terminal().println("The agents are stopping their poolers.");
+            return 0;
+        }
+        terminal().println("The agents are starting their poolers.");
+        return show(Poolers.await(cluster.state(), connector().api()));
+    }
+
+    private void confirmDisconnection(PoolerSettings now) throws CtlException {
+        boolean closesPort = action == Action.disable || port.orElse(now.port()) != now.port();
+        boolean disconnects = now.enabled() && closesPort;
+        if (disconnects
+                && !force
+                && !terminal().confirm("This disconnects all clients of port " + now.port() + ". Continue?")) {
+            throw new CtlException.Aborted();
+        }
     }
 
     /** A cluster that has the pooler keeps its minimum version, unless the operator lowers it. */
@@ -104,12 +111,13 @@ final class PoolerCommand extends CtlCommand {
     }
 
     private int show(Poolers poolers) throws CtlException {
-        terminal()
-                .println(
-                        poolers.missing().isEmpty()
-                                ? "All poolers lead to the primary."
-                                : "No pooler serves on " + String.join(", ", poolers.missing())
-                                        + "; see 'regentctl health'.");
+        if (poolers.missing().isEmpty()) {
+            terminal().println("All poolers lead to the primary.");
+        } else {
+            terminal()
+                    .println("No pooler serves on " + String.join(", ", poolers.missing())
+                            + "; see 'regentctl health'.");
+        }
         poolers.problems().forEach(terminal()::println);
         if (!poolers.serving().isEmpty()) {
             terminal().println("  " + poolers.url(connector().config()) + "\n" + Poolers.SESSION_STATE);

@@ -63,9 +63,7 @@ final class ReinitCommand extends CtlCommand {
         ClusterState state = MemberSelection.showCluster(terminal(), cluster(name));
         // The agent of a standby leader accepts the request only if it has diverged from the source.
         List<Member> replicas = state.members().stream()
-                .filter(member -> Roles.replica.matches(member)
-                        || member.role().equals("standby_leader")
-                                && !member.text("state").equals(Optional.of("streaming")))
+                .filter(member -> Roles.replica.matches(member) || isDisconnectedStandbyLeader(member))
                 .toList();
         List<Member> chosen = chosen(replicas);
         if (chosen.isEmpty()) {
@@ -186,5 +184,9 @@ final class ReinitCommand extends CtlCommand {
         } catch (IOException unreachable) {
             return Optional.empty();
         }
+    }
+
+    private static boolean isDisconnectedStandbyLeader(Member member) {
+        return member.role().equals("standby_leader") && !member.text("state").equals(Optional.of("streaming"));
     }
 }

@@ -36,7 +36,7 @@ final class ResumeCommand extends MaintenanceCommand {
             terminal()
                     .printError("Warning: the primary may be running without an agent."
                             + " After the resume, a standby is promoted, and there would be two primaries."
-                            + " Start that agent, or stop that PostgreSQL.");
+                            + " Start the primary's agent, or stop its PostgreSQL.");
             if (!terminal().confirm("Resume nevertheless?")) {
                 throw new CtlException("Aborting resume");
             }

@@ -39,22 +39,14 @@ final class SourceCheck {
         }
         try (Connection connection = connect(source);
                 Statement statement = connection.createStatement()) {
-            // A standby is still to be promoted, with all WAL that it receives until then.
+            // A source that is still a standby has not diverged: it receives WAL until it is promoted.
             if (value(statement, "SHOW transaction_read_only", 1).equals("on")) {
                 return Optional.empty();
             }
             diverged = true;
-            long its = Long.parseLong(value(statement, "IDENTIFY_SYSTEM", 2));
-            String fork = its <= timeline.get()
-                    ? ""
-                    : value(statement, "TIMELINE_HISTORY " + its, 2)
-                            .lines()
-                            .map(line -> line.split("\\s+"))
-                            .filter(fields -> fields.length > 1
-                                    && fields[0].equals(timeline.get().toString()))
-                            .map(fields -> " since " + fields[1])
-                            .findFirst()
-                            .orElse("");
+            String fork = switchPoint(statement, timeline.get())
+                    .map(position -> " since " + position)
+                    .orElse("");
             return Optional.of(("the source %s already accepts writes, so it has diverged from this cluster%s."
                             + " This cluster's later commits are lost"
                             + " when its nodes are rewound. If the source was promoted in a drill,"
@@ -63,6 +55,20 @@ final class SourceCheck {
         } catch (SQLException e) {
             return Optional.of("the source " + source + " was not checked: " + e.getMessage());
         }
+    }
+
+    /** Returns the WAL position at which the source left the timeline, if its history contains that timeline. */
+    private static Optional<String> switchPoint(Statement statement, long timeline) throws SQLException {
+        long sourceTimeline = Long.parseLong(value(statement, "IDENTIFY_SYSTEM", 2));
+        if (sourceTimeline <= timeline) {
+            return Optional.empty();
+        }
+        return value(statement, "TIMELINE_HISTORY " + sourceTimeline, 2)
+                .lines()
+                .map(line -> line.split("\\s+"))
+                .filter(fields -> fields.length > 1 && fields[0].equals(Long.toString(timeline)))
+                .map(fields -> fields[1])
+                .findFirst();
     }
 
     private Connection connect(HostPort source) throws SQLException {
@@ -80,9 +86,10 @@ final class SourceCheck {
             config.text(USER + key).ifPresent(value -> properties.put(key, value));
         }
         // Whoever listens at that address must not get the password in clear text.
-        Optional.of(config.text(USER + "require_auth").orElse("!password"))
-                .filter(methods -> !methods.isEmpty())
-                .ifPresent(methods -> properties.put("requireAuth", methods));
+        String methods = config.text(USER + "require_auth").orElse("!password");
+        if (!methods.isEmpty()) {
+            properties.put("requireAuth", methods);
+        }
         config.text(USER + "channel_binding").ifPresent(value -> properties.put("channelBinding", value));
         DirectSocketFactory.use(properties);
         return DriverManager.getConnection("jdbc:postgresql:postgres", properties);

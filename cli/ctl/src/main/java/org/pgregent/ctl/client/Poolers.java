@@ -55,7 +55,8 @@ public record Poolers(List<HostPort> serving, List<String> missing, List<String>
                 poolers.missing.add(member.name());
             }
         }
-        for (Object each : report.get("problems") instanceof List<?> all ? all : List.of()) {
+        List<?> findings = report.get("problems") instanceof List<?> all ? all : List.of();
+        for (Object each : findings) {
             if (each instanceof Map<?, ?> finding && "pooler".equals(finding.get("check"))) {
                 poolers.problems.add(finding.get("problem") + ". " + finding.get("remedy") + ".");
             }
