@@ -48,7 +48,9 @@ public final class HarmlessSettings {
             + "|constraint_exclusion|client_(min_messages|connection_check_interval)|datestyle|intervalstyle|timezone"
             + "|bytea_output|extra_float_digits|synchronous_standby_names|synchronized_standby_slots|\\w+\\.max_\\w+");
 
-    /** No such value is a path or a command line, and only an installed library has such a name. */
+    /**
+     * A value that matches is not a path or a command line. As a library name, it can only name an installed library.
+     */
     private static final Pattern WORDS = Pattern.compile("[\\w .,+-]*|[A-Z]\\w+(/[A-Z][\\w+-]+)+");
 
     /** These parameters need other characters, and no value of theirs names a file. */
@@ -72,7 +74,7 @@ public final class HarmlessSettings {
         if (Objects.equals(before, after)) {
             return;
         }
-        if (isSection(path) && (before == null || before instanceof Map) && (after == null || after instanceof Map)) {
+        if (isSection(path) && isMapOrAbsent(before) && isMapOrAbsent(after)) {
             Set<Object> keys = new LinkedHashSet<>(map(after).keySet());
             keys.addAll(map(before).keySet());
             for (Object key : keys) {
@@ -85,9 +87,19 @@ public final class HarmlessSettings {
         }
     }
 
-    /** Anywhere else a map is a value, and its text, with the keys that the caller chose, would reach PostgreSQL. */
+    private static boolean isMapOrAbsent(@Nullable Object value) {
+        return value == null || value instanceof Map;
+    }
+
+    /**
+     * Returns whether a map at this path contains settings. At any other path a map is a value, and its text would
+     * reach PostgreSQL, including the keys that the caller chose.
+     */
     private static boolean isSection(List<String> path) {
-        return path.isEmpty() || path.size() <= 2 && SLOTS.matcher(path.get(0)).matches() || SECTIONS.contains(path);
+        if (path.isEmpty() || SECTIONS.contains(path)) {
+            return true;
+        }
+        return path.size() <= 2 && SLOTS.matcher(path.get(0)).matches();
     }
 
     /** A value of null removes the setting. */
@@ -96,7 +108,8 @@ public final class HarmlessSettings {
         boolean plain = value == null || WORDS.matcher(value.toString()).matches();
         if (SLOTS.matcher(path.get(0)).matches()) {
             // A slot's name and database are only compared, but its output plug-in is loaded.
-            return path.size() == 3 && !last.equals("plugin") || plain;
+            boolean onlyCompared = path.size() == 3 && !last.equals("plugin");
+            return onlyCompared || plain;
         }
         if (path.size() == 1) {
             return AGENT.matcher(last).matches();
@@ -108,10 +121,11 @@ public final class HarmlessSettings {
             return POSTGRESQL.matcher(last).matches();
         }
         String parameter = last.toLowerCase(Locale.ROOT);
+        boolean harmlessValue = plain || FREE_TEXT.contains(parameter);
         return path.size() == 3
                 && List.of("parameters", "recovery_conf").contains(path.get(1))
                 && PARAMETER.matcher(parameter).matches()
-                && (plain || FREE_TEXT.contains(parameter));
+                && harmlessValue;
     }
 
     private static Map<?, ?> map(@Nullable Object value) {

@@ -91,10 +91,14 @@ public final class LogFormat {
         StringBuilder flags = new StringBuilder();
         for (char flag : new char[] {'-', '0', '+', ' '}) {
             boolean given = placeholder.group(2).indexOf(flag) >= 0;
-            boolean fits = flag == '-'
-                    || !kind.equals("s") && (flag != '0' || placeholder.group(2).indexOf('-') < 0);
+            boolean numeric = !kind.equals("s");
+            boolean overriddenByMinus = flag == '0' && placeholder.group(2).indexOf('-') >= 0;
+            boolean fitsNumber = numeric && !overriddenByMinus;
+            boolean fits = flag == '-' || fitsNumber;
+            boolean needsWidth = flag == '-' || flag == '0';
+            boolean lacksWidth = needsWidth && width.isEmpty();
             // Omit flags that Java rejects and C's printf ignores, such as '0' without a width or with '-'.
-            if (given && fits && !(width.isEmpty() && (flag == '-' || flag == '0'))) {
+            if (given && fits && !lacksWidth) {
                 flags.append(flag);
             }
         }

@@ -47,8 +47,7 @@ public final class StateDirectory {
                     Files.readAttributes(stateDir.resolve("..").normalize(), PosixFileAttributes.class);
             boolean possible = Files.exists(stateDir)
                     || parent.owner().equals(data.owner())
-                    || parent.group().equals(data.group())
-                            && parent.permissions().contains(PosixFilePermission.GROUP_WRITE)
+                    || isWritableByGroupOf(data, parent)
                     || parent.permissions().contains(PosixFilePermission.OTHERS_WRITE);
             return possible
                     ? Optional.empty()
@@ -77,5 +76,9 @@ public final class StateDirectory {
                                 + ": make the agent's user its owner, or specify another directory"
                         : "cannot be created because " + why + ": create it for the agent's user (install -d -m 700 -o "
                                 + user + " " + directory + "), or specify another directory");
+    }
+
+    private static boolean isWritableByGroupOf(PosixFileAttributes data, PosixFileAttributes parent) {
+        return parent.group().equals(data.group()) && parent.permissions().contains(PosixFilePermission.GROUP_WRITE);
     }
 }

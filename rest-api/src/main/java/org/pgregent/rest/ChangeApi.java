@@ -41,8 +41,10 @@ final class ChangeApi {
     /** Reads the body only after authorizing the caller. May block until the operation has finished. */
     Reply change(String method, String path, Caller caller, Body body) throws IOException, InterruptedException {
         Optional<Route> route = Route.of(method, path);
-        Optional<Reply> refusal =
-                route.isEmpty() ? Optional.of(Reply.unsupported(method)) : access.refusal(route.get(), caller);
+        if (route.isEmpty()) {
+            return Reply.unsupported(method);
+        }
+        Optional<Reply> refusal = access.refusal(route.get(), caller);
         if (refusal.isPresent()) {
             return refusal.get();
         }
@@ -51,12 +53,14 @@ final class ChangeApi {
             return run(endpoint, Map.of());
         }
         boolean optional = BODY_OPTIONAL.contains(endpoint);
-        Optional<String> text = body.read().or(() -> optional ? Optional.of("{}") : Optional.empty());
+        Optional<String> text = body.read();
+        if (optional && text.orElse("").isBlank()) {
+            text = Optional.of("{}");
+        }
         if (text.isEmpty()) {
             return Reply.page(411, "Length Required");
         }
-        Optional<Map<String, Object>> fields = Json.object(text.get().isBlank() && optional ? "{}" : text.get())
-                .filter(object -> optional || !object.isEmpty());
+        Optional<Map<String, Object>> fields = Json.object(text.get()).filter(object -> optional || !object.isEmpty());
         return fields.isEmpty() ? Reply.page(400, "Bad Request") : run(endpoint, fields.get());
     }
 

@@ -271,7 +271,8 @@ public final class HandoverApi {
     /** Says what a failover in synchronous mode has cost, or why another standby was promoted. */
     private static String describeCommits(
             FailoverRequest request, String winner, ClusterView before, Settings settings, List<PeerAnswer> answers) {
-        if (request.isSwitchover() || !settings.sync().isOn() && !request.acceptsLoss()) {
+        boolean reportsLoss = settings.sync().isOn() || request.acceptsLoss();
+        if (request.isSwitchover() || !reportsLoss) {
             return "";
         }
         String candidate = request.candidate().orElseThrow();
@@ -292,10 +293,12 @@ public final class HandoverApi {
         boolean alone = before.bindingSync(settings)
                 .map(sync -> sync.votesNeededBy(new NodeName(candidate)) == 0)
                 .orElse(false);
-        return complete || alone && !below
-                ? ""
-                : "; the commits after %s %s lost"
-                        .formatted(end.map(WalEnd::toString).orElse("the end of its WAL"), below ? "are" : "may be");
+        boolean hasAcknowledgedCommits = alone && !below;
+        if (complete || hasAcknowledgedCommits) {
+            return "";
+        }
+        return "; the commits after %s %s lost"
+                .formatted(end.map(WalEnd::toString).orElse("the end of its WAL"), below ? "are" : "may be");
     }
 
     private static Optional<String> leader(ClusterView cluster) {

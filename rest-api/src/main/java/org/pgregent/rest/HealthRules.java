@@ -50,12 +50,12 @@ final class HealthRules {
         boolean synchronous = node.sync().isSynchronous();
         boolean ofQuorum = node.sync().isOfQuorum();
         return switch (path) {
-            case "/sync", "/synchronous" -> synchronous && isReplica(query, node);
-            case "/quorum" -> ofQuorum && isReplica(query, node);
+            case "/sync", "/synchronous" -> isSynchronousReplica(query, node);
+            case "/quorum" -> isQuorumReplica(query, node);
             case "/async", "/asynchronous" -> !synchronous && !ofQuorum && isReplica(query, node);
             case "/read-only-sync", "/read-only-synchronous" ->
-                leadsForReads(node) || synchronous && isReplica(query, node);
-            case "/read-only-quorum" -> leadsForReads(node) || ofQuorum && isReplica(query, node);
+                leadsForReads(node) || isSynchronousReplica(query, node);
+            case "/read-only-quorum" -> leadsForReads(node) || isQuorumReplica(query, node);
             default -> false;
         };
     }
@@ -78,6 +78,14 @@ final class HealthRules {
 
     private static boolean leadsForReads(NodeStatus node) {
         return takesClients(node) || isStandbyLeader(node);
+    }
+
+    private static boolean isSynchronousReplica(Map<String, String> query, NodeStatus node) {
+        return node.sync().isSynchronous() && isReplica(query, node);
+    }
+
+    private static boolean isQuorumReplica(Map<String, String> query, NodeStatus node) {
+        return node.sync().isOfQuorum() && isReplica(query, node);
     }
 
     private static boolean isReplica(Map<String, String> query, NodeStatus node) {

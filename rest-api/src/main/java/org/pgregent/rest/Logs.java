@@ -62,25 +62,31 @@ public final class Logs {
         String source = Integer.toHexString(file.hashCode());
         try (InputStream log = Files.newInputStream(file)) {
             long size = Files.size(file);
-            long seen = position(cursor, source);
-            long start = cursor.isEmpty() ? Math.max(0, size - BYTES_MAX) : seen > size ? 0 : seen;
+            long start = startOffset(cursor, source, size);
             log.skipNBytes(start);
             byte[] bytes = log.readNBytes(BYTES_MAX);
-            // An incomplete line is left for the next request, unless it is too long for any.
+            // An incomplete line is left for the next request, unless it is too long for a single response.
             int end = new String(bytes, StandardCharsets.ISO_8859_1).lastIndexOf('\n') + 1;
             int length = end == 0 && bytes.length == BYTES_MAX ? BYTES_MAX : end;
-            return Map.of(
-                    "lines",
-                    new String(bytes, 0, length, StandardCharsets.UTF_8)
-                            .lines()
-                            .skip(cursor.isEmpty() && start > 0 ? 1 : 0)
-                            .map(ServerLog::masked)
-                            .toList(),
-                    "cursor",
-                    source + "." + (start + length));
+            boolean mayStartMidLine = cursor.isEmpty() && start > 0;
+            List<String> lines = new String(bytes, 0, length, StandardCharsets.UTF_8)
+                    .lines()
+                    .skip(mayStartMidLine ? 1 : 0)
+                    .map(ServerLog::masked)
+                    .toList();
+            return Map.of("lines", lines, "cursor", source + "." + (start + length));
         } catch (IOException e) {
             return Map.of("lines", List.of(), "error", "cannot read " + file + ": " + DataDirectory.reason(e));
         }
+    }
+
+    private static long startOffset(String cursor, String source, long size) {
+        if (cursor.isEmpty()) {
+            return Math.max(0, size - BYTES_MAX);
+        }
+        long seen = position(cursor, source);
+        boolean truncated = seen > size;
+        return truncated ? 0 : seen;
     }
 
     /** A cursor from another file or process stands for the beginning. */

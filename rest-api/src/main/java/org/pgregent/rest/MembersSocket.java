@@ -15,7 +15,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * A Unix socket in the private state directory, which sends the members to each caller. For {@code regentctl list} on
- * the same machine, a TLS handshake would take as long as all the rest.
+ * the same machine, a TLS handshake would take as long as the rest of the command.
  */
 public final class MembersSocket implements AutoCloseable {
 

@@ -87,7 +87,8 @@ public final class SchemaCheck {
     private void walk(Map<String, Object> map, String at) {
         map.forEach((name, value) -> {
             String path = at.isEmpty() ? name : at + "." + name;
-            if (value == null || at.isEmpty() && foreign.contains(name)) {
+            boolean foreignSection = at.isEmpty() && foreign.contains(name);
+            if (value == null || foreignSection) {
                 return;
             }
             Optional<Key> key = schema.find(path);
@@ -205,11 +206,10 @@ public final class SchemaCheck {
 
     private void checkSupported(Key key, String path, Object value) {
         String text = String.valueOf(value).toLowerCase(Locale.ROOT);
-        boolean unset = text.isBlank()
-                || value instanceof Map<?, ?> map && map.isEmpty()
-                || value instanceof List<?> list && list.isEmpty()
-                || text.equalsIgnoreCase(key.defaultValue())
-                || key.kind() != Kind.WHOLE && Conversions.bool(text).equals(Optional.of(false));
+        boolean emptyMap = value instanceof Map<?, ?> map && map.isEmpty();
+        boolean emptyList = value instanceof List<?> list && list.isEmpty();
+        boolean off = key.kind() != Kind.WHOLE && Conversions.bool(text).equals(Optional.of(false));
+        boolean unset = text.isBlank() || emptyMap || emptyList || text.equalsIgnoreCase(key.defaultValue()) || off;
         switch (key.use()) {
             case USED -> {}
 

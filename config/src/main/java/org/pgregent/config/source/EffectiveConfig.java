@@ -97,8 +97,8 @@ public final class EffectiveConfig {
         for (Key key : Schema.local().keys()) {
             String section = key.section();
             boolean used = key.use() == Key.Use.USED || key.use() == Key.Use.REFUSED;
-            boolean optional =
-                    DcsKeys.SECTIONS.contains(section) || witness && POSTGRES_ONLY_SECTIONS.contains(section);
+            boolean unusedByWitness = witness && POSTGRES_ONLY_SECTIONS.contains(section);
+            boolean optional = DcsKeys.SECTIONS.contains(section) || unusedByWitness;
             if (used
                     && !(optional && !document.values().containsKey(section))
                     && !key.path().startsWith("bootstrap.")) {

@@ -21,24 +21,25 @@ public final class YamlEdit {
         for (String key : path) {
             node = node.flatMap(parent -> child(parent, key));
         }
-        return node.filter(ScalarNode.class::isInstance)
-                .map(scalar -> text.substring(
-                                0,
-                                text.offsetByCodePoints(0, scalar.getStartMark().getIndex()))
-                        + Json.spaced(value)
-                        + text.substring(
-                                text.offsetByCodePoints(0, scalar.getEndMark().getIndex())))
-                .orElse(text);
+        if (node.isEmpty() || !(node.get() instanceof ScalarNode scalar)) {
+            return text;
+        }
+        int start = text.offsetByCodePoints(0, scalar.getStartMark().getIndex());
+        int end = text.offsetByCodePoints(0, scalar.getEndMark().getIndex());
+        return text.substring(0, start) + Json.spaced(value) + text.substring(end);
     }
 
     /** Of several equal keys, the last one counts. */
     private static Optional<Node> child(Node parent, String key) {
-        return parent instanceof MappingNode mapping
-                ? mapping.getValue().stream()
-                        .filter(entry -> entry.getKeyNode() instanceof ScalarNode name
-                                && name.getValue().equals(key))
-                        .map(NodeTuple::getValueNode)
-                        .reduce((first, last) -> last)
-                : Optional.empty();
+        if (!(parent instanceof MappingNode mapping)) {
+            return Optional.empty();
+        }
+        Optional<Node> last = Optional.empty();
+        for (NodeTuple entry : mapping.getValue()) {
+            if (entry.getKeyNode() instanceof ScalarNode name && name.getValue().equals(key)) {
+                last = Optional.of(entry.getValueNode());
+            }
+        }
+        return last;
     }
 }

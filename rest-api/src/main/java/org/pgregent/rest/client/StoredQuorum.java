@@ -40,7 +40,7 @@ record StoredQuorum(NavigableMap<Long, Set<Integer>> idsByVersion) {
                 .collect(Collectors.toSet());
     }
 
-    /** IDs only grow, so a server with a higher one than any stored has joined while this node was down. */
+    /** IDs only grow, so a server whose ID exceeds all stored IDs has joined while this node was down. */
     boolean hasRemoved(int serverId) {
         boolean wasAssigned =
                 idsByVersion.values().stream().flatMap(Set::stream).anyMatch(id -> id >= serverId);

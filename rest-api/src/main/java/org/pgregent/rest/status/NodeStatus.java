@@ -89,12 +89,7 @@ public record NodeStatus(
                 cycle.map(p -> p.settings().maximumLagOnFailover()).orElse(1_048_576L),
                 isAlive(cycle, postgres, nowNanos, startedNanos, ttl),
                 cycle.map(p -> p.node().guard().watchdogFailed()
-                                || !p.node().guard().alive()
-                                        && p.decision()
-                                                .memory()
-                                                .fencing()
-                                                .guardTried()
-                                                .isPresent()
+                                || hasGuardFailed(p)
                                 || p.node().postgres().dataDir() == DataDir.INACCESSIBLE
                                 || p.failsafeBars(local.name()))
                         .orElse(false),
@@ -102,6 +97,11 @@ public record NodeStatus(
                 SyncStatus.of(cycle, postgres, fresh),
                 failsafe,
                 cycle.flatMap(p -> p.settings().standbyCluster()).isPresent());
+    }
+
+    private static boolean hasGuardFailed(Cycle cycle) {
+        return !cycle.node().guard().alive()
+                && cycle.decision().memory().fencing().guardTried().isPresent();
     }
 
     private static String state(Optional<Cycle> cycle, PostgresView postgres) {
@@ -128,9 +128,9 @@ public record NodeStatus(
                 .isPresent();
         WriteRight right = cycle.node().lease().writeRight();
         boolean running = right.exists() && right.untilNanos() - nowNanos > 0;
-        return ours
-                && (running || fresh && cycle.settings().paused())
-                && !cycle.decision().memory().fencing().mustStop();
+        boolean knownToBePaused = fresh && cycle.settings().paused();
+        boolean leaseSuffices = running || knownToBePaused;
+        return ours && leaseSuffices && !cycle.decision().memory().fencing().mustStop();
     }
 
     private static boolean isAlive(

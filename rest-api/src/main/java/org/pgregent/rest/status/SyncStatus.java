@@ -37,15 +37,14 @@ public record SyncStatus(SyncSettings.Mode voterIn, boolean holdsClients, boolea
         boolean otherSystemId = postgres.isReplica()
                 && key.isPresent()
                 && !postgres.systemId().equals(cycle.cluster().systemId());
+        boolean standbyOrStopped = postgres.standbySignal() || postgres.isStopped();
+        boolean heldByStrictMode = settings.strict() && !postgres.isPrimary() && standbyOrStopped;
+        boolean syncKeyMayApply = key.isPresent() || !cycle.cluster().reachable();
+        boolean mayLackSynchronousCommits = mayLackCommits && syncKeyMayApply;
         return new SyncStatus(
                 voter ? settings.mode() : SyncSettings.Mode.OFF,
-                postgres.sync().clientsHeld()
-                        || settings.strict()
-                                && !postgres.isPrimary()
-                                && (postgres.standbySignal() || postgres.isStopped()),
-                otherSystemId
-                        || mayLackCommits
-                                && (key.isPresent() || !cycle.cluster().reachable()));
+                postgres.sync().clientsHeld() || heldByStrictMode,
+                otherSystemId || mayLackSynchronousCommits);
     }
 
     public boolean isSynchronous() {

@@ -44,8 +44,10 @@ final class FaultHandler implements Consumer<Throwable> {
 
     /** Returns whether a guard process, possibly the previous agent's, will kill PostgreSQL on lease expiry. */
     private boolean isGuarded() {
-        return guard.observe().isArmed()
-                || guard.ensure(CHECK_TIMEOUT) && guard.observe().isArmed();
+        if (guard.observe().isArmed()) {
+            return true;
+        }
+        return guard.ensure(CHECK_TIMEOUT) && guard.observe().isArmed();
     }
 
     private void stopIfUnguarded() {

@@ -67,9 +67,11 @@ final class ServiceRegistration implements AutoCloseable {
     static String serviceName(String scope) {
         StringBuilder name = new StringBuilder();
         scope.toLowerCase(Locale.ROOT).codePoints().forEach(c -> {
+            boolean letter = c >= 'a' && c <= 'z';
+            boolean digit = c >= '0' && c <= '9';
             if (c == '.' || c == '_' || c == ' ') {
                 name.append('-');
-            } else if (c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-') {
+            } else if (letter || digit || c == '-') {
                 name.append((char) c);
             } else {
                 name.append(String.format(Locale.ROOT, "u%04d", c));

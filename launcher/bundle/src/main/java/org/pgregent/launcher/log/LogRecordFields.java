@@ -63,8 +63,10 @@ final class LogRecordFields {
     }
 
     private boolean showsTraces(ILoggingEvent event) {
-        return !tracesOnlyAtDebug
-                || LoggerFactory.getLogger(event.getLoggerName()) instanceof Logger logger && logger.isDebugEnabled();
+        if (!tracesOnlyAtDebug) {
+            return true;
+        }
+        return LoggerFactory.getLogger(event.getLoggerName()) instanceof Logger logger && logger.isDebugEnabled();
     }
 
     /** Returns whether the event has the marker "critical", which stands in for Python's level CRITICAL. */
