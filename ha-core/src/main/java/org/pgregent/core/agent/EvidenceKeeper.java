@@ -66,6 +66,6 @@ final class EvidenceKeeper {
 
     /** Returns the floors that this node has saved and the DCS has lost. */
     Optional<Floors> lostFloors() {
-        return Optional.of(evidence.floors()).filter(any -> outdated);
+        return outdated ? Optional.of(evidence.floors()) : Optional.empty();
     }
 }

@@ -51,16 +51,30 @@ record GenerationWriter(Dcs dcs, ClusterLayout layout) {
         StatusView parsed = new StatusView(
                 Json.object(new String(status, StandardCharsets.UTF_8)).orElseThrow());
         return put(layout.status(), cluster.status(), parsed, status, c)
-                && (reset.sync().isEmpty()
-                        || replace(
-                                layout.sync(),
-                                cluster.sync(),
-                                layout.renderObject(reset.sync().get().fields()),
-                                c))
-                && (cluster.systemId().equals(Optional.of(system))
-                        || put(layout.history(), cluster.history(), List.of(), layout.renderHistory(List.of()), c))
+                && resetSync(reset, c)
+                && resetHistory(system, c)
                 && put(layout.initialize(), cluster.initialize(), system.value(), layout.renderText(system.value()), c)
                 && write(reset.next(), c);
+    }
+
+    private boolean resetSync(Action.ResetKeys reset, ActionExecutor.Context c) throws DcsException {
+        if (reset.sync().isEmpty()) {
+            return true;
+        }
+        return replace(
+                layout.sync(),
+                c.cluster().sync(),
+                layout.renderObject(reset.sync().get().fields()),
+                c);
+    }
+
+    /** Empties the /history key if the system identifier changes. */
+    private boolean resetHistory(SystemId system, ActionExecutor.Context c) throws DcsException {
+        ClusterView cluster = c.cluster();
+        if (cluster.systemId().equals(Optional.of(system))) {
+            return true;
+        }
+        return put(layout.history(), cluster.history(), List.of(), layout.renderHistory(List.of()), c);
     }
 
     /**

@@ -152,7 +152,8 @@ public final class RecoveryWatch {
         }
         boolean due = queriedNanos.isEmpty()
                 || now - queriedNanos.get() >= settings.retryTimeout().toNanos();
-        boolean begins = beginsCheck || (due && pendingUrls.isEmpty());
+        boolean beginsNextRound = due && pendingUrls.isEmpty();
+        boolean begins = beginsCheck || beginsNextRound;
         if (!begins || removedBy.isPresent()) {
             return new Round(roundNumber, Set.of());
         }

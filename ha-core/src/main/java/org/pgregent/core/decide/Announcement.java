@@ -34,10 +34,9 @@ public record Announcement(Optional<Role> role, Tags tags, Map<String, Object> f
         if (!memory.slots().ready().isEmpty()) {
             fields.put(MemberView.READY_SLOTS, memory.slots().ready());
         }
-        node.clients()
-                .poolers()
-                .flatMap(any -> memory.drain().held())
-                .ifPresent(version -> fields.put(MemberView.SEES_DRAIN, version));
+        if (node.clients().poolers().isPresent()) {
+            memory.drain().held().ifPresent(version -> fields.put(MemberView.SEES_DRAIN, version));
+        }
         if (memory.recovery().keepsCommits()) {
             fields.put(MemberView.KEEPS_COMMITS, true);
         }
@@ -60,11 +59,11 @@ public record Announcement(Optional<Role> role, Tags tags, Map<String, Object> f
         if (settings.standbyCluster().isPresent() && !node.mayBeWritable()) {
             return Optional.of(Role.STANDBY_LEADER);
         }
-        return Optional.of(Role.PRIMARY)
-                .filter(role -> node.postgres().isReplica()
-                        || memory.promotion().announced()
-                        || node.runningTask()
-                                .filter(task -> task.kind().makesWritable())
-                                .isPresent());
+        boolean taskMakesWritable =
+                node.runningTask().filter(task -> task.kind().makesWritable()).isPresent();
+        if (node.postgres().isReplica() || memory.promotion().announced() || taskMakesWritable) {
+            return Optional.of(Role.PRIMARY);
+        }
+        return Optional.empty();
     }
 }

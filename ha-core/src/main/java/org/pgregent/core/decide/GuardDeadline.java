@@ -15,20 +15,22 @@ public enum GuardDeadline {
     KEEP;
 
     /**
-     * Decides after the read. If that has failed, {@code cluster} names the last known leader.
+     * Decides after the read. If the read has failed, {@code cluster} names the last known leader.
      *
      * @param led whether the leader key was attached to this lease in the previous cycle
      * @param renewed whether this cycle has renewed the lease while the guard was armed
      */
     public static GuardDeadline after(ClusterView cluster, NodeName me, LeaseView lease, boolean led, boolean renewed) {
         if (led) {
-            return !renewed ? KEEP : cluster.isLeader(me) ? EXTEND : LIMIT_THE_CYCLE;
+            if (!renewed) {
+                return KEEP;
+            }
+            return cluster.isLeader(me) ? EXTEND : LIMIT_THE_CYCLE;
         }
         // After a primary has taken its deleted key again, the agent goes by the lease, and so must the guard.
-        return cluster.reachable()
-                        && cluster.isLeader(me)
-                        && cluster.leader().orElseThrow().leaseId().equals(lease.id())
-                ? EXTEND
-                : KEEP;
+        boolean keyIsOnOwnLease = cluster.reachable()
+                && cluster.isLeader(me)
+                && cluster.leader().orElseThrow().leaseId().equals(lease.id());
+        return keyIsOnOwnLease ? EXTEND : KEEP;
     }
 }

@@ -58,10 +58,10 @@ public record GenerationPlanner(Situation s) {
 
     /** Returns a member's work for the requested change. */
     public Optional<Work> workOf(NodeName name) {
-        return (name.equals(s.me())
-                        ? Optional.of(s.node().generation())
-                        : s.cluster().member(name).flatMap(MemberView::generation))
-                .flatMap(view -> view.workFor(key().change()));
+        if (name.equals(s.me())) {
+            return s.node().generation().workFor(key().change());
+        }
+        return s.cluster().member(name).flatMap(MemberView::generation).flatMap(view -> view.workFor(key().change()));
     }
 
     /** Returns the new data, once the source has completed it. */
@@ -73,10 +73,11 @@ public record GenerationPlanner(Situation s) {
     }
 
     public boolean allPrepared() {
-        return key().kind() == Kind.BACK
-                || key().request().members().stream().allMatch(name -> workOf(name)
-                        .filter(work -> work.is(Step.PREPARE, State.DONE))
-                        .isPresent());
+        return key().kind() == Kind.BACK || key().request().members().stream().allMatch(this::hasPrepared);
+    }
+
+    private boolean hasPrepared(NodeName name) {
+        return workOf(name).filter(work -> work.is(Step.PREPARE, State.DONE)).isPresent();
     }
 
     /** Returns why a member will never have the new data. */
@@ -115,17 +116,18 @@ public record GenerationPlanner(Situation s) {
                 .count();
     }
 
-    /** Returns why the undecided change must be aborted. Every node asks this before it uses its former data again. */
+    /** Returns why the undecided change must be aborted. Every node checks this before it uses its old data again. */
     public Optional<String> reasonToAbort() {
         GenerationKey key = key();
         Optional<NodeName> lost = key.coordinator().filter(name -> !s.cluster().isLeader(name));
+        boolean changeNeedsMe = iAmSource() || s.iLead();
         if (lost.isPresent()) {
             return Optional.of(lost.get() + " is no longer the leader");
         } else if (s.paused() || s.inStandbyCluster()) {
             return Optional.of("the cluster is paused, or is a standby cluster");
         } else if (s.node().generation().id() >= key.change()) {
             return Optional.of("the DCS has returned to an earlier state");
-        } else if (s.node().shutdownRequested() && (iAmSource() || s.iLead())) {
+        } else if (s.node().shutdownRequested() && changeNeedsMe) {
             return Optional.of("the agent of " + s.me() + " is shutting down");
         } else if (!s.cluster().members().stream().allMatch(MemberView::runsPgregent)) {
             return Optional.of("a member runs Patroni");
@@ -225,8 +227,8 @@ public record GenerationPlanner(Situation s) {
     }
 
     /**
-     * Whether the held standby's slot has retained as much WAL as it may, or for as long, or commits wait for that
-     * standby.
+     * Whether the held standby must join the cluster: the hold has reached its limit of time or of retained WAL, or
+     * commits would wait for that standby.
      */
     public boolean holdHasExpired() {
         Optional<Hold> hold = Hold.of(key());
@@ -246,14 +248,14 @@ public record GenerationPlanner(Situation s) {
 
     /** Whether this node has the data of a committed generation beside its data directory. */
     public boolean awaitsInstallation() {
-        return s.node()
-                .generation()
-                .work()
-                .filter(work -> work.data().isPresent()
-                        && (work.step() == Step.HOLD
-                                ? work.change() >= clustersId()
-                                : work.change() == clustersId() && key().isHolder(s.me())))
-                .isPresent();
+        Optional<Work> work = s.node().generation().work();
+        if (work.isEmpty() || work.get().data().isEmpty()) {
+            return false;
+        }
+        if (work.get().step() == Step.HOLD) {
+            return work.get().change() >= clustersId();
+        }
+        return work.get().change() == clustersId() && key().isHolder(s.me());
     }
 
     /** Whether the data directory is of an earlier generation of this cluster. Such data never runs again. */
@@ -288,7 +290,7 @@ public record GenerationPlanner(Situation s) {
                 || s.node().generation().work().filter(Work::usesDataDirectory).isPresent();
     }
 
-    /** Returns a member with later data than this node's, which a DCS that has lost its data cannot tell of. */
+    /** Returns a member that has a later generation than this node, if the DCS may have lost its record of it. */
     public Optional<NodeName> laterMember() {
         if (!s.cluster().mayHaveLostData() || s.postgres().control().isEmpty()) {
             return Optional.empty();

@@ -50,9 +50,10 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
         }
         Evidence valid = validFor(dcs);
         Floors own = empty ? Floors.NONE : valid.floors;
-        return !dcs.reachable() || dcs.systemId().isEmpty()
-                ? new Evidence(valid.system, own, valid.members, valid.removedAt)
-                : new Evidence(valid.system, floors(own, dcs, last, pg), valid.members(dcs, node), valid.removedAt);
+        if (!dcs.reachable() || dcs.systemId().isEmpty()) {
+            return new Evidence(valid.system, own, valid.members, valid.removedAt);
+        }
+        return new Evidence(valid.system, floors(own, dcs, last, pg), valid.members(dcs, node), valid.removedAt);
     }
 
     private static Floors floors(Floors own, ClusterView dcs, Optional<WalEnd> last, PostgresView pg) {
@@ -62,7 +63,8 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
         boolean followsLower = pg.isStreaming()
                 && last.flatMap(before -> dcs.primaryEnd().filter(end -> end.isAheadOf(before)))
                         .isPresent();
-        if (dcs.isBehind(own) ? followsLower : dcs.wasLedWithoutFloors()) {
+        boolean ownAreObsolete = dcs.isBehind(own) ? followsLower : dcs.wasLedWithoutFloors();
+        if (ownAreObsolete) {
             return published;
         }
         Floors all = own.plus(published);
@@ -85,7 +87,7 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
         return known;
     }
 
-    /** A node that is a primary while this cluster has its own has been made a cluster of its own. */
+    /** A node has left to form another cluster if it is a primary while this cluster also has a primary. */
     private static boolean hasLeft(NodeName name, ClusterView dcs, NodeView node) {
         PeerAnswers peers = node.peers();
         if (peers.answers().stream().noneMatch(answer -> answer.name().equals(name) && answer.writable())) {
@@ -93,11 +95,16 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
         }
         boolean streams = node.postgres().isStreaming()
                 && node.postgres().upstream().filter(dcs::isMember).isPresent();
-        return (streams || node.postgres().isPrimary() && dcs.isLeader(node.name()))
-                && dcs.leaderMember().filter(MemberView::reportsPrimary).isPresent()
-                && peers.queriedNanos()
-                        .filter(at -> dcs.readNanos() - at < peers.maxAge().toNanos())
-                        .isPresent();
+        boolean leadsAsPrimary = node.postgres().isPrimary() && dcs.isLeader(node.name());
+        if (!streams && !leadsAsPrimary) {
+            return false;
+        }
+        boolean leaderIsPrimary =
+                dcs.leaderMember().filter(MemberView::reportsPrimary).isPresent();
+        boolean answersAreFresh = peers.queriedNanos()
+                .filter(at -> dcs.readNanos() - at < peers.maxAge().toNanos())
+                .isPresent();
+        return leaderIsPrimary && answersAreFresh;
     }
 
     public Map<String, Object> fields() {

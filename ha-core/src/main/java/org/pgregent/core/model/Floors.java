@@ -125,17 +125,26 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
         List<Floor> floors = new ArrayList<>();
         fields.forEach((key, value) -> {
             if (value instanceof Map<?, ?> floor) {
-                boolean synchronous = floor.containsKey("synchronous");
-                timeline(key)
-                        .flatMap(timeline -> lsn(floor.get(synchronous ? "synchronous" : "asynchronous"))
-                                .flatMap(position -> lsn(floor.get("written"))
-                                        .map(written -> new Floor(timeline, position, written, synchronous))))
-                        .ifPresent(floors::add);
+                parseFloor(key, floor).ifPresent(floors::add);
             }
         });
         return new Floors(
                 floors,
                 timeline(fields.get("accepted_before")).map(Timeline::number).orElse(0L));
+    }
+
+    private static Optional<Floor> parseFloor(@Nullable Object key, Map<?, ?> fields) {
+        boolean synchronous = fields.containsKey("synchronous");
+        Optional<Timeline> timeline = timeline(key);
+        if (timeline.isEmpty()) {
+            return Optional.empty();
+        }
+        Optional<Lsn> position = lsn(fields.get(synchronous ? "synchronous" : "asynchronous"));
+        if (position.isEmpty()) {
+            return Optional.empty();
+        }
+        return lsn(fields.get("written"))
+                .map(written -> new Floor(timeline.get(), position.get(), written, synchronous));
     }
 
     private static Optional<Timeline> timeline(@Nullable Object value) {

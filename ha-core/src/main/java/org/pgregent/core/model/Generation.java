@@ -1,10 +1,11 @@
 package org.pgregent.core.model;
 
 import java.util.Optional;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * The data with which a restore or an upgrade has replaced that of the cluster. ADR 24 explains the design.
+ * The data with which a restore or an upgrade has replaced the cluster's data. ADR 24 explains the design.
  *
  * @param id the time of the request in milliseconds, so that a later generation has a higher one even if the DCS loses
  *     its data
@@ -21,13 +22,15 @@ public record Generation(long id, SystemId system, int version, WalEnd start) {
     }
 
     public static Optional<Generation> parse(String text) {
-        return Optional.of(TEXT.matcher(text.strip()))
-                .filter(parts -> parts.matches() && SystemId.isValid(parts.group(2)))
-                .map(parts -> new Generation(
-                        Long.parseLong(parts.group(1)),
-                        new SystemId(parts.group(2)),
-                        Integer.parseInt(parts.group(3)),
-                        new WalEnd(new Timeline(Long.parseLong(parts.group(4))), Lsn.parse(parts.group(5)))));
+        Matcher parts = TEXT.matcher(text.strip());
+        if (!parts.matches() || !SystemId.isValid(parts.group(2))) {
+            return Optional.empty();
+        }
+        return Optional.of(new Generation(
+                Long.parseLong(parts.group(1)),
+                new SystemId(parts.group(2)),
+                Integer.parseInt(parts.group(3)),
+                new WalEnd(new Timeline(Long.parseLong(parts.group(4))), Lsn.parse(parts.group(5)))));
     }
 
     /** Whether a data directory descends from this generation, whatever it has recorded. */

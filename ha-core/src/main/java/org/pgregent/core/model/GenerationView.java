@@ -21,9 +21,9 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
         CONVERT,
         /** Records that this node's data is out of date, and must not run even if the DCS forgets that. */
         HOLD,
-        /** Sets the former data aside, and moves the new data into its place. */
+        /** Sets the old data directory aside, and moves the new data into its place. */
         INSTALL,
-        /** Sets the former data aside, so that the node is cloned. */
+        /** Sets the old data directory aside, so that the node is cloned. */
         SET_ASIDE,
         /** Records the cluster's generation in a data directory that belongs to it. */
         RECORD,

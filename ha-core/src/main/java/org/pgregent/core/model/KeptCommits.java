@@ -7,8 +7,8 @@ import java.util.Optional;
 /**
  * The commits that a diverged node must not discard.
  *
- * @param floors those below any of these positions
- * @param span all of them, if more time than this lies between the first and the last
+ * @param floors keeps the commits below any of these positions
+ * @param span keeps all commits if more time than this lies between the first and the last
  */
 public record KeptCommits(List<WalEnd> floors, Optional<Duration> span) {
 

@@ -71,16 +71,25 @@ public final class PromotionCheck {
     }
 
     private static Optional<Verdict> awaitFormerPrimary(Situation s, boolean requested, boolean waived) {
+        Optional<String> reason = FormerPrimary.checkDcsDataLoss(s);
+        if (reason.isEmpty() && !waived) {
+            reason = FormerPrimary.checkStartingMembers(s);
+        }
+        if (reason.isEmpty()) {
+            reason = formerPrimaryMayReturn(s, requested);
+        }
+        return reason.map(why -> new Verdict.Wait(why, Race.SOON));
+    }
+
+    private static Optional<String> formerPrimaryMayReturn(Situation s, boolean requested) {
+        if (requested) {
+            return FormerPrimary.mayReturnAfterAnOutage(s);
+        }
         // A standby leader discards no WAL, so its election need not wait for a former leader's last WAL.
-        Optional<String> mayReturn = requested
-                ? FormerPrimary.mayReturnAfterAnOutage(s)
-                : FormerPrimary.mayComeBack(s)
-                        .or(() -> FormerPrimary.stillSendsWal(s))
-                        .filter(why -> !s.inStandbyCluster());
-        return FormerPrimary.checkDcsDataLoss(s)
-                .or(() -> FormerPrimary.checkStartingMembers(s).filter(why -> !waived))
-                .or(() -> mayReturn)
-                .map(why -> new Verdict.Wait(why, Race.SOON));
+        if (s.inStandbyCluster()) {
+            return Optional.empty();
+        }
+        return FormerPrimary.mayComeBack(s).or(() -> FormerPrimary.stillSendsWal(s));
     }
 
     /** Votes count only from when this node has the leader key, because until then another primary may commit more. */
@@ -88,20 +97,22 @@ public final class PromotionCheck {
         if (!s.iLead()) {
             return s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
         }
-        return s.memory()
-                .sync()
-                .leadsSince()
-                .filter(any -> Votes.needed(s) > 0)
-                .orElse(s.memory().startedNanos());
+        Optional<Long> leadsSince = s.memory().sync().leadsSince();
+        if (leadsSince.isPresent() && Votes.needed(s) > 0) {
+            return leadsSince.get();
+        }
+        return s.memory().startedNanos();
     }
 
     /**
      * Whether only a failover request lets this node win in synchronous mode. Requires a verdict of {@link #evaluate}.
      */
     public static boolean mayLackCommits(Situation s) {
-        return s.settings().sync().isOn()
-                && (Eligibility.checkCommits(me(s), s.cluster(), s.settings()).isPresent()
-                        || Votes.checkQuorum(s).isPresent());
+        if (!s.settings().sync().isOn()) {
+            return false;
+        }
+        return Eligibility.checkCommits(me(s), s.cluster(), s.settings()).isPresent()
+                || Votes.checkQuorum(s).isPresent();
     }
 
     /** Names the standby that has the most of the acknowledged commits that the candidate of a failover may lack. */
@@ -122,22 +133,23 @@ public final class PromotionCheck {
                 .filter(answer -> Race.others(s).contains(answer.name()) && !answer.writable())
                 .filter(answer -> belowFloor || !wasPromotedWithoutElection(s, answer, candidate))
                 .map(Candidate::of)
-                .filter(other -> Eligibility.checkPromotable(other).isEmpty()
-                        && other.walEnd()
-                                .orElseThrow()
-                                .isAheadOf(
-                                        candidate.reach().or(candidate::walEnd).orElseThrow()))
+                .filter(other -> Eligibility.checkPromotable(other).isEmpty() && isAhead(other, candidate))
                 .filter(other ->
-                        Eligibility.checkFloor(other, s.cluster(), s.settings()).isEmpty()
-                                && (s.syncAdmits(other.name()) || belowFloor))
+                        Eligibility.checkFloor(other, s.cluster(), s.settings()).isEmpty())
+                .filter(other -> s.syncAdmits(other.name()) || belowFloor)
                 .reduce((one, other) ->
                         other.walEnd().orElseThrow().isAheadOf(one.walEnd().orElseThrow()) ? other : one)
                 .map(Candidate::name);
     }
 
+    private static boolean isAhead(Candidate other, Candidate candidate) {
+        WalEnd reach = candidate.reach().or(candidate::walEnd).orElseThrow();
+        return other.walEnd().orElseThrow().isAheadOf(reach);
+    }
+
     /**
-     * A standby that was promoted with pg_ctl has a later timeline, but may have left the cluster's before the last
-     * commits.
+     * A standby that was promoted with pg_ctl has a later timeline, but that timeline may have branched off before
+     * the cluster's last commits.
      */
     private static boolean wasPromotedWithoutElection(Situation s, PeerAnswer other, Candidate candidate) {
         Timeline recorded = s.cluster().highestReservedTimeline().orElse(new Timeline(1));
@@ -157,9 +169,9 @@ public final class PromotionCheck {
         if (end.isEmpty()) {
             return new Verdict.Won();
         }
-        boolean asked = s.memory().race().elected()
-                || s.node().peers().queriedNanos().isPresent()
-                        && !s.node().peers().pending();
+        boolean queryHasFinished =
+                s.node().peers().queriedNanos().isPresent() && !s.node().peers().pending();
+        boolean asked = s.memory().race().elected() || queryHasFinished;
         return firstVerdict(
                 () -> belowPublished(s, end.get())
                         .or(() -> memberAhead(s, end.get()))
@@ -172,14 +184,15 @@ public final class PromotionCheck {
 
     /** The leader key is no proof if the DCS has returned to a time when this node was the leader. */
     private static Optional<String> laterPrimary(Situation s, WalEnd end) {
-        Optional<Timeline> known =
-                s.cluster().timeline().filter(any -> s.cluster().outdated());
-        if (known.filter(end.timeline()::isBefore).isPresent()) {
+        Optional<Timeline> known = s.cluster().timeline();
+        if (s.cluster().outdated() && known.isPresent() && end.timeline().isBefore(known.get())) {
             return Optional.of(
                     "this node's WAL ends at %s, but the cluster was on timeline %s".formatted(end, known.get()));
         }
+        if (!s.node().peers().areFresh(s.memory().startedNanos(), s.now())) {
+            return Optional.empty();
+        }
         return s.node().peers().answers().stream()
-                .filter(answer -> s.node().peers().areFresh(s.memory().startedNanos(), s.now()))
                 .filter(answer -> answer.writable() || isOnLaterTimeline(s, answer, end))
                 .findFirst()
                 .map(answer -> "this node's WAL ends at %s, but %s is a primary or on a later timeline"
@@ -195,8 +208,19 @@ public final class PromotionCheck {
 
     /** Returns the reason if this running primary has lost WAL that it had published. */
     public static Optional<String> checkRunningPrimary(Situation s) {
-        return s.walEnd().filter(end -> s.postgres().isPrimary()).flatMap(end -> belowPublished(s, end)
-                .or(() -> published(s, end).filter(end.position()::isBefore).flatMap(any -> memberAhead(s, end))));
+        if (s.walEnd().isEmpty() || !s.postgres().isPrimary()) {
+            return Optional.empty();
+        }
+        WalEnd end = s.walEnd().orElseThrow();
+        Optional<String> below = belowPublished(s, end);
+        if (below.isPresent()) {
+            return below;
+        }
+        Optional<Lsn> written = published(s, end);
+        if (written.isPresent() && end.position().isBefore(written.get())) {
+            return memberAhead(s, end);
+        }
+        return Optional.empty();
     }
 
     private static Optional<Lsn> published(Situation s, WalEnd end) {
@@ -207,19 +231,29 @@ public final class PromotionCheck {
                 .map(Floor::written);
     }
 
-    /** In asynchronous mode, a primary may be as far behind its own published position as a standby. */
     private static Optional<String> belowPublished(Situation s, WalEnd end) {
+        return missingFloor(s, end)
+                .or(() -> publishedBeyondMaximumLag(s, end))
+                .map(known -> "this node's WAL ends at %s, but the cluster was at %s".formatted(end, known));
+    }
+
+    private static Optional<WalEnd> missingFloor(Situation s, WalEnd end) {
         Candidate me = Candidate.of(s.node(), Optional.of(end.timeline()), Optional.of(end.position()));
         return s.cluster()
                 .floor(s.settings())
                 // Whether this timeline has the commits of earlier ones was decided when its first floor was published.
                 .filter(floor -> published(s, end).isEmpty() || floor.timeline().equals(end.timeline()))
-                .filter(floor -> me.lacks(floor, s.cluster()))
-                .or(() -> published(s, end)
-                        .filter(written -> !s.settings().sync().isOn()
-                                && end.position().behind(written) > s.settings().maximumLagOnFailover())
-                        .map(written -> new WalEnd(end.timeline(), written)))
-                .map(known -> "this node's WAL ends at %s, but the cluster was at %s".formatted(end, known));
+                .filter(floor -> me.lacks(floor, s.cluster()));
+    }
+
+    /** In asynchronous mode, a primary may be as far behind its own published position as a standby. */
+    private static Optional<WalEnd> publishedBeyondMaximumLag(Situation s, WalEnd end) {
+        if (s.settings().sync().isOn()) {
+            return Optional.empty();
+        }
+        return published(s, end)
+                .filter(written -> end.position().behind(written) > s.settings().maximumLagOnFailover())
+                .map(written -> new WalEnd(end.timeline(), written));
     }
 
     private static Optional<String> memberAhead(Situation s, WalEnd end) {
@@ -239,9 +273,9 @@ public final class PromotionCheck {
         long since = s.memory().leader().brokenSince().orElse(s.memory().startedNanos());
         // This node's vote counts if it can start again as a standby, as a hanging primary does after it is killed.
         // A standby abstains while it rejects the agent.
-        boolean mayVote = s.hasData()
-                && (s.postgres().standbySignal() && !s.postgres().rejectsAgent()
-                        || s.postgres().runsAsPrimary());
+        boolean isUsableStandby = s.postgres().standbySignal() && !s.postgres().rejectsAgent();
+        boolean canRunAsStandby = isUsableStandby || s.postgres().runsAsPrimary();
+        boolean mayVote = s.hasData() && canRunAsStandby;
         return firstVerdict(
                 () -> s.node().peers().since(since, s.now(), s.settings().ttl()).stream()
                         .filter(answer -> Race.others(s).contains(answer.name()) && wouldPass(s, answer, mayVote))
@@ -298,7 +332,11 @@ public final class PromotionCheck {
                         .filter(floor -> me.position().orElse(Lsn.ZERO).behind(floor.written())
                                 <= s.settings().maximumLagOnFailover())
                         .isPresent();
-        return s.isForcedCandidate() || loses && (s.isFailoverCandidate() || allowed) ? floors.accepting(next) : floors;
+        if (s.isForcedCandidate()) {
+            return floors.accepting(next);
+        }
+        boolean lossIsAccepted = s.isFailoverCandidate() || allowed;
+        return loses && lossIsAccepted ? floors.accepting(next) : floors;
     }
 
     @SafeVarargs

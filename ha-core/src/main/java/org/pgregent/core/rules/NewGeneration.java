@@ -31,11 +31,13 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     private static final Duration PATIENCE = Duration.ofSeconds(10);
 
     static Optional<Decision> decide(Situation s) {
-        return s.cluster().generationKey().isEmpty()
-                        && s.node().generation().equals(GenerationView.NONE)
-                        && !s.cluster().mayHaveLostData()
-                ? Optional.empty()
-                : new NewGeneration(s, new GenerationPlanner(s), s.cluster().change()).decide();
+        boolean isFirstGeneration = s.cluster().generationKey().isEmpty()
+                && s.node().generation().equals(GenerationView.NONE)
+                && !s.cluster().mayHaveLostData();
+        if (isFirstGeneration) {
+            return Optional.empty();
+        }
+        return new NewGeneration(s, new GenerationPlanner(s), s.cluster().change()).decide();
     }
 
     private Optional<Decision> decide() {
@@ -93,9 +95,9 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         boolean failed = work.state() == State.FAILED;
         if (!work.step().isLast()) {
             return wanted ? Optional.empty() : run(Step.UNDO, work.change(), "removing the data that was prepared");
-        } else if (work.usesDataDirectory()
-                && s.iLead()
-                && (failed || !plan.isYoungerThan(s.settings().ttl()))) {
+        }
+        boolean failedOrOverdue = failed || !plan.isYoungerThan(s.settings().ttl());
+        if (work.usesDataDirectory() && s.iLead() && failedOrOverdue) {
             return release("the data directory is not usable: " + work.text());
         } else if (failed) {
             return s.node().shutdownRequested()
@@ -128,7 +130,8 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         }
         boolean isFree =
                 s.plannedStop().isEmpty() && s.memory().restart().underWay().isEmpty() && !s.busy();
-        return s.iLead() && (isFree || ownStop().isPresent()) ? stopPrimary() : Optional.empty();
+        boolean mayStop = isFree || ownStop().isPresent();
+        return s.iLead() && mayStop ? stopPrimary() : Optional.empty();
     }
 
     private Optional<Phase> ownStop() {
@@ -140,35 +143,34 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     private Optional<Decision> stopPrimary() {
         Optional<GenerationKey.Checkpoint> checkpoint =
                 Successor.cleanShutdown(s).map(GenerationKey.Checkpoint::of);
-        if (ownStop().filter(phase -> !phase.isBefore(Phase.STOP)).isEmpty()) {
-            return StopSteps.advance(
-                    s,
-                    new StopSteps.Order(
-                            Purpose.NEW_GENERATION,
-                            key.kind().description(),
-                            key.request().drain(),
-                            s.memory(),
-                            this::abort,
-                            () -> s.start(
-                                    new Action.StopPostgres(false),
-                                    because("stopping the primary"),
-                                    entering(Phase.STOP))),
-                    ownStop());
+        Optional<Phase> reached = ownStop();
+        if (reached.isEmpty() || reached.get().isBefore(Phase.STOP)) {
+            StopSteps.Order order = new StopSteps.Order(
+                    Purpose.NEW_GENERATION,
+                    key.kind().description(),
+                    key.request().drain(),
+                    s.memory(),
+                    this::abort,
+                    () -> s.start(
+                            new Action.StopPostgres(false), because("stopping the primary"), entering(Phase.STOP)));
+            return StopSteps.advance(s, order, reached);
         } else if (s.busy()) {
-            return checkpoint.isPresent() && !s.isRecent(s.plannedStop().map(PlannedStop::sinceNanos), PATIENCE)
-                    ? s.start(
-                            new Action.StopPostgres(true),
-                            because("no longer waiting for the archiver and the standbys"),
-                            entering(Phase.STOP))
-                    : await("PostgreSQL is stopping");
+            if (checkpoint.isPresent() && !s.isRecent(s.plannedStop().map(PlannedStop::sinceNanos), PATIENCE)) {
+                return s.start(
+                        new Action.StopPostgres(true),
+                        because("no longer waiting for the archiver and the standbys"),
+                        entering(Phase.STOP));
+            }
+            return await("PostgreSQL is stopping");
         }
-        return key.kind() == Kind.UPGRADE
-                        && (checkpoint.isEmpty() || !s.postgres().isStopped())
-                ? abort("the primary did not shut down cleanly")
-                : enter(key.stoppedAt(checkpoint), Stage.CONVERTING, "the primary has stopped");
+        boolean stoppedCleanly = checkpoint.isPresent() && s.postgres().isStopped();
+        if (key.kind() == Kind.UPGRADE && !stoppedCleanly) {
+            return abort("the primary did not shut down cleanly");
+        }
+        return enter(key.stoppedAt(checkpoint), Stage.CONVERTING, "the primary has stopped");
     }
 
-    /** This always decides, so no other rule starts or promotes the former data while a commit may be on its way. */
+    /** This always decides, so no other rule starts or promotes the old data while the change may be committed. */
     private Optional<Decision> convert() {
         boolean upgrades = key.kind() == Kind.UPGRADE
                 && plan.workOf(s.me())
@@ -184,15 +186,22 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                     : abort(s.me()
                             + " has not replayed the primary's last WAL: end any long query there, and try again");
         }
-        return stop().or(() -> upgrades && (plan.iAmSource() || plan.newData().isPresent())
-                        ? run(Step.CONVERT, key.change(), "converting the data")
-                        : Optional.empty())
-                .or(() -> plan.commit()
-                        .flatMap(next -> write(
-                                next,
-                                "committing, because the new data is on "
-                                        + next.current().holders())))
-                .or(() -> await("waiting for the commit"));
+        Optional<Decision> stopping = stop();
+        if (stopping.isPresent()) {
+            return stopping;
+        }
+        boolean canConvert = plan.iAmSource() || plan.newData().isPresent();
+        if (upgrades && canConvert) {
+            return run(Step.CONVERT, key.change(), "converting the data");
+        }
+        Optional<GenerationKey> committed = plan.commit();
+        if (committed.isPresent()) {
+            GenerationKey next = committed.get();
+            return write(
+                    next,
+                    "committing, because the new data is on " + next.current().holders());
+        }
+        return await("waiting for the commit");
     }
 
     /** Returns empty unless this node's data is of an earlier generation. */
@@ -209,15 +218,17 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         } else if (s.iLead()) {
             return release("this node's data is of an earlier generation");
         } else if (plan.awaitsInstallation()) {
-            return work.filter(last -> last.step() == Step.HOLD && last.state() != State.FAILED)
-                            .isPresent()
-                    ? s.waitBecause(
-                            "this standby keeps the former version until 'regentctl upgrade --finish' or '--back'")
-                    : run(Step.HOLD, work.orElseThrow().change(), "keeping the former data as a way back");
+            Work last = work.orElseThrow();
+            if (last.step() == Step.HOLD && last.state() != State.FAILED) {
+                return s.waitBecause(
+                        "this standby keeps the former version until 'regentctl upgrade --finish' or '--back'");
+            }
+            return run(Step.HOLD, last.change(), "keeping the former data as a way back");
         }
-        return s.leaderIsUp() && !key.isUnderWay() && work.isEmpty()
-                ? run(Step.SET_ASIDE, plan.clustersId(), "setting the former data aside, to clone the leader")
-                : await("this node's data is of an earlier generation, so it waits for a leader to clone");
+        if (s.leaderIsUp() && !key.isUnderWay() && work.isEmpty()) {
+            return run(Step.SET_ASIDE, plan.clustersId(), "setting the former data aside, to clone the leader");
+        }
+        return await("this node's data is of an earlier generation, so it waits for a leader to clone");
     }
 
     /** No server accepts writes in this stage, and all holders have the same data, so there is nothing to elect. */
@@ -226,25 +237,26 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                 .filter(generation -> key.isHolder(s.me())
                         && s.postgres().control().filter(generation::contains).isPresent());
         if (!s.iLead()) {
-            return own.flatMap(any -> acquire().or(this::startStandby))
-                    .or(() -> await("waiting for a leader that has the new data"));
+            Optional<Decision> step = own.isPresent() ? acquire().or(this::startStandby) : Optional.empty();
+            return step.or(() -> await("waiting for a leader that has the new data"));
         }
-        if (own.isPresent() && !s.cluster().failsafeAdmits(s.me())) {
+        if (own.isEmpty()) {
+            return release("this node does not have the new data");
+        }
+        if (!s.cluster().failsafeAdmits(s.me())) {
             return s.then(
                     new Action.DeleteFailsafe(
                             s.cluster().failsafe().orElseThrow().version()),
                     because("the /failsafe key lists only nodes of the former generation"));
         }
-        if (own.isPresent() && s.postgres().sync().newClone()) {
+        if (s.postgres().sync().newClone()) {
             return s.busy()
                     ? await("waiting for the running task")
                     : s.attempt(new Action.RecordCaughtUp(), because("this clone has all the WAL of its generation"));
         }
-        return own.isEmpty()
-                ? release("this node does not have the new data")
-                : s.then(
-                        new Action.ResetKeys(own.get(), plan.firstSync(), key.entering(Stage.STARTING)),
-                        because("resetting the cluster's keys"));
+        return s.then(
+                new Action.ResetKeys(own.get(), plan.firstSync(), key.entering(Stage.STARTING)),
+                because("resetting the cluster's keys"));
     }
 
     /**
@@ -253,9 +265,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     private Optional<Decision> start() {
         boolean patient = plan.isYoungerThan(PATIENCE);
         if (!s.iLead()) {
-            return key.stage() == Stage.STARTING && s.anotherLeads() && patient && key.isHolder(s.me())
-                    ? startStandby().or(() -> await("waiting for the primary"))
-                    : Optional.empty();
+            if (key.stage() == Stage.STARTING && s.anotherLeads() && patient && key.isHolder(s.me())) {
+                return startStandby().or(() -> await("waiting for the primary"));
+            }
+            return Optional.empty();
         } else if (ownStop().isPresent()) {
             // A start as a standby would empty the unlogged tables.
             return s.then(new Action.Wait(), because("starting the new data as primary"), entering(Phase.TAKE_BACK));
@@ -263,68 +276,77 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
             return Optional.empty();
         } else if (key.stage() == Stage.STARTING) {
             SlotPlan slots = SlotPlanner.plan(s);
-            return patient && !slots.create().isEmpty()
-                    ? s.thenSoon(new Action.SyncSlots(slots), because("creating the replication slots"), StopSteps.SOON)
-                    : enter(key, Stage.JOINING, "the primary is running");
+            if (patient && !slots.create().isEmpty()) {
+                return s.thenSoon(
+                        new Action.SyncSlots(slots), because("creating the replication slots"), StopSteps.SOON);
+            }
+            return enter(key, Stage.JOINING, "the primary is running");
         }
-        return patient && !plan.firstStandbys().stream().allMatch(this::hasJoined)
-                ? await("waiting until the standbys stream")
-                : enter(key, Stage.DONE, "the new generation is running");
+        if (patient && !plan.firstStandbys().stream().allMatch(this::hasJoined)) {
+            return await("waiting until the standbys stream");
+        }
+        return enter(key, Stage.DONE, "the new generation is running");
     }
 
     /**
-     * A standby has the tag nosync until it has restarted for its logical slots. Later, that would make commits
-     * asynchronous.
+     * A standby has the tag nosync until it has restarted for its logical slots. After this stage, the tag would
+     * make commits asynchronous.
      */
     private boolean hasJoined(MemberView member) {
         boolean isVoter = s.sync().filter(sync -> sync.isVoter(member.name())).isPresent();
         boolean canVote = member.isRunning() && !member.tags().noSync();
-        return Successor.streams(s, member.name()) && (!isVoter || canVote);
+        if (!Successor.streams(s, member.name())) {
+            return false;
+        }
+        return !isVoter || canVote;
     }
 
     private Optional<Decision> startStandby() {
-        return s.hasData() && s.postgres().isStopped() && !s.busy()
-                ? s.attemptOrSkip(
-                        new Action.StartReplica(Optional.empty()), because("starting the new data as a standby"))
-                : Optional.empty();
+        if (s.hasData() && s.postgres().isStopped() && !s.busy()) {
+            return s.attemptOrSkip(
+                    new Action.StartReplica(Optional.empty()), because("starting the new data as a standby"));
+        }
+        return Optional.empty();
     }
 
     /** Lets the coordinator of an aborted change go on as the primary. */
     private Optional<Decision> takeBack() {
-        return ownStop()
-                .flatMap(phase -> phase.isBefore(Phase.STOP) || s.postgres().standbySignal()
-                        ? s.then(new Action.Wait(), because("aborted"), s.abandoningStop())
-                        : stop().or(() -> s.then(
-                                new Action.Wait(),
-                                because("aborted, so the former data is started again"),
-                                entering(Phase.TAKE_BACK))));
+        Optional<Phase> phase = ownStop();
+        if (phase.isEmpty()) {
+            return Optional.empty();
+        }
+        if (phase.get().isBefore(Phase.STOP) || s.postgres().standbySignal()) {
+            return s.then(new Action.Wait(), because("aborted"), s.abandoningStop());
+        }
+        return stop().or(() -> s.then(
+                new Action.Wait(), because("aborted, so the former data is started again"), entering(Phase.TAKE_BACK)));
     }
 
     private Optional<Decision> keepRecords() {
         GenerationView own = s.node().generation();
         boolean serves = s.iLead() && s.postgres().isPrimary();
-        if (serves
-                && own.own()
-                        .filter(later -> later.id() > plan.clustersId()
-                                && s.cluster().systemId().equals(Optional.of(later.system())))
-                        .isPresent()) {
+        if (serves && own.own().isPresent() && isUnknownToDcs(own.own().get())) {
             return write(key.recording(own.own().orElseThrow()), "the DCS does not know this primary's generation");
         } else if (serves && plan.holdHasExpired()) {
             return write(
                     key.withoutHeldStandby(),
                     "the held standby joins, because it has reached its limit of time or WAL, or commits need it");
-        } else if (own.id() < plan.clustersId()
-                && own.work().isEmpty()
-                && s.postgres()
-                        .control()
-                        .filter(s.cluster().generation().orElseThrow()::contains)
-                        .isPresent()
-                && !s.busy()) {
+        } else if (own.id() < plan.clustersId() && own.work().isEmpty() && hasDataOfCurrentGeneration() && !s.busy()) {
             return run(Step.RECORD, plan.clustersId(), "recording the generation in the data directory");
         }
-        return plan.laterMember()
-                .filter(any -> s.nobodyLeads() && !s.node().mayBeWritable())
-                .flatMap(later -> await(later + " has the data of a later generation"));
+        if (s.nobodyLeads() && !s.node().mayBeWritable()) {
+            return plan.laterMember().flatMap(later -> await(later + " has the data of a later generation"));
+        }
+        return Optional.empty();
+    }
+
+    private boolean isUnknownToDcs(Generation own) {
+        return own.id() > plan.clustersId() && s.cluster().systemId().equals(Optional.of(own.system()));
+    }
+
+    private boolean hasDataOfCurrentGeneration() {
+        Generation current = s.cluster().generation().orElseThrow();
+        return s.postgres().control().filter(current::contains).isPresent();
     }
 
     private Optional<Decision> stop() {
@@ -337,12 +359,13 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     private Optional<Decision> acquire() {
-        return s.nobodyLeads()
-                        && s.leaseHasTime()
-                        && !s.node().tags().noFailover()
-                        && s.node().guard().allowsLeading()
-                ? s.then(new Action.AcquireLeadership(), because("acquiring the leader key"))
-                : Optional.empty();
+        if (s.nobodyLeads()
+                && s.leaseHasTime()
+                && !s.node().tags().noFailover()
+                && s.node().guard().allowsLeading()) {
+            return s.then(new Action.AcquireLeadership(), because("acquiring the leader key"));
+        }
+        return Optional.empty();
     }
 
     private Optional<Decision> release(String why) {
@@ -368,15 +391,12 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     /** Member keys are not watched, so they are polled while clients wait. */
     private Optional<Decision> await(String what) {
         // The end of this node's own step wakes the HA loop.
-        boolean urgent = key.isUnderWay()
-                && plan.isYoungerThan(PATIENCE)
-                && s.cluster().reachable()
-                && s.node()
-                        .generation()
-                        .work()
-                        .filter(work -> work.state() == State.RUNNING)
-                        .isEmpty();
-        return s.waitBecause(because(what), urgent ? StopSteps.SOON.multipliedBy(s.iLead() ? 2 : 5) : RunningTask.SOON)
+        Optional<Work> work = s.node().generation().work();
+        boolean ownStepRuns = work.isPresent() && work.get().state() == State.RUNNING;
+        boolean urgent =
+                key.isUnderWay() && plan.isYoungerThan(PATIENCE) && s.cluster().reachable() && !ownStepRuns;
+        Duration urgentDelay = StopSteps.SOON.multipliedBy(s.iLead() ? 2 : 5);
+        return s.waitBecause(because(what), urgent ? urgentDelay : RunningTask.SOON)
                 .map(wait -> wait.withRemedy(Remedies.GENERATION));
     }
 

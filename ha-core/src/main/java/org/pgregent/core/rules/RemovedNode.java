@@ -60,7 +60,8 @@ final class RemovedNode {
      * after the start of the agent, nothing becomes a primary until the known members have answered or timed out.
      */
     static Optional<Decision> awaitCheck(Situation s) {
-        boolean mayBecomePrimary = (s.iLead() || s.nobodyLeads()) && !s.node().mayBeWritable();
+        boolean mayLead = s.iLead() || s.nobodyLeads();
+        boolean mayBecomePrimary = mayLead && !s.node().mayBeWritable();
         if (s.node().membership().recovery().checked()
                 || !mayBecomePrimary
                 || s.node().shutdownRequested()) {

@@ -59,14 +59,15 @@ final class StopSteps {
     static Optional<Decision> advance(Situation s, Order order, Optional<Phase> reached) {
         Optional<Decision> step =
                 switch (reached.orElse(Phase.CONNECT)) {
-                    // A rollback is not seen to end if the primary rejects the agent. The next stop then begins here
-                    // too.
+                    // If the primary rejects the agent, the agent cannot see that a rollback has finished. The next
+                    // stop then begins in the phase TAKE_BACK.
                     case CONNECT, TAKE_BACK -> checkpoint(s, order).or(() -> drain(s, order));
-                    case CHECKPOINT ->
-                        (order.purpose().checkpoint() == Purpose.Checkpoint.ONLY_FOR_A_DRAIN
-                                        ? checkpoint(s, order)
-                                        : Optional.<Decision>empty())
-                                .or(() -> drain(s, order));
+                    case CHECKPOINT -> {
+                        if (order.purpose().checkpoint() == Purpose.Checkpoint.ONLY_FOR_A_DRAIN) {
+                            yield checkpoint(s, order).or(() -> drain(s, order));
+                        }
+                        yield drain(s, order);
+                    }
                     case DRAIN -> drain(s, order);
                     case STOP, CONFIRM -> Optional.empty();
                 };
@@ -86,39 +87,42 @@ final class StopSteps {
         return switch (order.purpose().checkpoint()) {
             case REQUIRED, ATTEMPTED -> start.get();
             case NONE -> Optional.empty();
-            case ONLY_FOR_A_DRAIN -> {
-                Optional<TaskView> last = s.node().task().filter(task -> task.kind() == TaskKind.CHECKPOINT);
-                if (!order.drain()
-                        || !Drain.isNeeded(s)
-                        || !s.postgres().isPrimary()
-                        || s.memory().drain().startedNanos().isPresent()) {
-                    yield Optional.empty();
-                } else if (s.busy()) {
-                    yield last.filter(task -> s.now().since(task.startedNanos()).compareTo(CHECKPOINT_TIMEOUT) < 0)
-                            .flatMap(task -> s.waitBecause(why, RunningTask.SOON));
-                }
-                yield s.isRecent(
-                                last.flatMap(TaskView::endedNanos),
-                                s.settings().ttl().multipliedBy(2))
-                        ? Optional.empty()
-                        : start.get();
-            }
+            case ONLY_FOR_A_DRAIN -> checkpointBeforeDrain(s, order, why, start);
         };
     }
 
+    private static Optional<Decision> checkpointBeforeDrain(
+            Situation s, Order order, String why, Supplier<Optional<Decision>> start) {
+        Optional<TaskView> last = s.node().task().filter(task -> task.kind() == TaskKind.CHECKPOINT);
+        if (!order.drain()
+                || !Drain.isNeeded(s)
+                || !s.postgres().isPrimary()
+                || s.memory().drain().startedNanos().isPresent()) {
+            return Optional.empty();
+        }
+        if (s.busy()) {
+            boolean worthWaiting =
+                    last.isPresent() && s.now().since(last.get().startedNanos()).compareTo(CHECKPOINT_TIMEOUT) < 0;
+            return worthWaiting ? s.waitBecause(why, RunningTask.SOON) : Optional.empty();
+        }
+        boolean ranRecently = s.isRecent(
+                last.flatMap(TaskView::endedNanos), s.settings().ttl().multipliedBy(2));
+        return ranRecently ? Optional.empty() : start.get();
+    }
+
     private static Optional<Decision> drain(Situation s, Order order) {
-        Purpose.Drain policy = order.purpose().drain();
-        return policy == Purpose.Drain.NONE || !order.drain()
-                ? Optional.empty()
-                : Drain.awaitClients(
-                        s,
-                        order.operation(),
-                        order.entering(s, Phase.DRAIN),
-                        why -> policy == Purpose.Drain.REFUSES
-                                ? order.refuse().apply(why + Drain.REMEDY)
-                                : order.stop()
-                                        .get()
-                                        .map(stop -> stop.withWarning("Stopping PostgreSQL although " + why)));
+        if (order.purpose().drain() == Purpose.Drain.NONE || !order.drain()) {
+            return Optional.empty();
+        }
+        return Drain.awaitClients(
+                s, order.operation(), order.entering(s, Phase.DRAIN), why -> afterFailedDrain(order, why));
+    }
+
+    private static Optional<Decision> afterFailedDrain(Order order, String why) {
+        if (order.purpose().drain() == Purpose.Drain.REFUSES) {
+            return order.refuse().apply(why + Drain.REMEDY);
+        }
+        return order.stop().get().map(stop -> stop.withWarning("Stopping PostgreSQL although " + why));
     }
 
     /**
@@ -136,9 +140,9 @@ final class StopSteps {
             Control control,
             Optional<Long> answersSince,
             Function<Duration, Optional<Decision>> giveUp) {
-        Optional<NodeName> successor = answersSince
-                .filter(since -> s.node().peers().areFresh(since, s.now()))
-                .flatMap(since -> Successor.firstWithAllWal(s, candidates, control));
+        boolean answersAreFresh = answersSince.isPresent() && s.node().peers().areFresh(answersSince.get(), s.now());
+        Optional<NodeName> successor =
+                answersAreFresh ? Successor.firstWithAllWal(s, candidates, control) : Optional.empty();
         if (successor.isPresent()) {
             return s.releaseKeyAfter(
                     control,
@@ -149,11 +153,14 @@ final class StopSteps {
         Optional<Long> since = confirmingSince(s);
         Memory next = since.isPresent() ? s.memory() : entering(s, purpose, Phase.CONFIRM);
         String waiting = operation + ": waiting until a member has received the shutdown checkpoint";
-        return since.map(s.now()::since)
-                .flatMap(giveUp)
-                .or(() -> candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s)
-                        ? s.thenSoon(waiting, next, SOON)
-                        : s.then(new Action.ProbeMembers(candidates), waiting, next));
+        Optional<Decision> givenUp = since.map(s.now()::since).flatMap(giveUp);
+        if (givenUp.isPresent()) {
+            return givenUp;
+        }
+        if (candidates.isEmpty() || s.node().peers().pending() || Successor.wereJustQueried(s)) {
+            return s.thenSoon(waiting, next, SOON);
+        }
+        return s.then(new Action.ProbeMembers(candidates), waiting, next);
     }
 
     static Optional<Long> confirmingSince(Situation s) {
@@ -171,26 +178,25 @@ final class StopSteps {
 
     /** Starts the primary again. This is safe because the leader key was never released. */
     static Optional<Decision> takeBack(Situation s) {
-        return s.isInPhase(Phase.TAKE_BACK)
-                        && s.iLead()
-                        && !s.busy()
-                        && s.postgres().isStopped()
-                ? takeBack(
-                        s,
-                        s.memory(),
-                        s.plannedStop().orElseThrow().purpose() == Purpose.NEW_GENERATION
-                                ? s.cluster().change().kind().description()
-                                : "rolling back the handover")
-                : Optional.empty();
+        if (!s.isInPhase(Phase.TAKE_BACK)
+                || !s.iLead()
+                || s.busy()
+                || !s.postgres().isStopped()) {
+            return Optional.empty();
+        }
+        String why = s.plannedStop().orElseThrow().purpose() == Purpose.NEW_GENERATION
+                ? s.cluster().change().kind().description()
+                : "rolling back the handover";
+        return takeBack(s, s.memory(), why);
     }
 
     private static Optional<Decision> takeBack(Situation s, Memory next, String why) {
         PlannedStop stop = next.handover().stop().orElseThrow();
         String failure = s.lastFailure(TaskKind.START_PRIMARY);
-        if (stop.purpose() != Purpose.NEW_GENERATION
-                && s.request()
-                        .filter(request -> request.version().equals(stop.request()))
-                        .isPresent()) {
+        boolean isStillRequested = s.request()
+                .filter(request -> request.version().equals(stop.request()))
+                .isPresent();
+        if (stop.purpose() != Purpose.NEW_GENERATION && isStillRequested) {
             return s.then(new Action.ClearFailover(stop.request()), why, next);
         } else if (s.inStandbyCluster()) {
             return s.then(new Action.Wait(), why + ": the cluster has become a standby cluster", s.abandoningStop());

@@ -6,7 +6,7 @@ public enum Purpose {
     FAILOVER(Checkpoint.ATTEMPTED, Drain.NONE, 1),
     AGENT_SHUTDOWN(Checkpoint.ONLY_FOR_A_DRAIN, Drain.WARNS, 4),
     /**
-     * A restore or an upgrade. The primary starts again in {@link Phase#TAKE_BACK}, with the former data or the new.
+     * A restore or an upgrade. The primary starts again in {@link Phase#TAKE_BACK}, with the old or the new data.
      */
     NEW_GENERATION(Checkpoint.ONLY_FOR_A_DRAIN, Drain.REFUSES, 1),
     /** One task stops and starts PostgreSQL, also on a standby, so {@code RestartMemory} tracks its progress. */
