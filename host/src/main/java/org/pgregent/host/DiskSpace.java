@@ -15,16 +15,18 @@ import java.util.Optional;
  * @param usable the free space, without the blocks that are reserved for root
  */
 public record DiskSpace(long device, long used, long usable) {
-    /** What a copy leaves free for the cluster, unless that is more than a tenth of the disk. */
+    /** The space that a copy leaves free for the cluster, unless that is more than a tenth of the disk. */
     private static final long RESERVE_MAX = 10L << 30;
 
     /** Returns why a copy of this size does not fit into the directory. */
     public static Optional<String> lackOfRoom(Path directory, long bytes) throws IOException {
         DiskSpace space = of(directory);
         long needed = bytes + space.reserve();
+        if (needed <= space.usable()) {
+            return Optional.empty();
+        }
         return Optional.of("the copy and a reserve for the cluster need %s MB in %s, but %s MB are free"
-                        .formatted(needed >> 20, directory.getParent(), space.usable() >> 20))
-                .filter(any -> needed > space.usable());
+                .formatted(needed >> 20, directory.getParent(), space.usable() >> 20));
     }
 
     /** Whether less than the reserve for the cluster is free. */

@@ -24,12 +24,23 @@ public final class MemoryLimit {
             String[] fields = line.split(":", 3);
             Path top = root.resolve("sys/fs/cgroup").resolve(fields[1]);
             for (Path group = Path.of(top + fields[2]); group.startsWith(top); group = group.getParent()) {
-                for (String name : List.of("memory.max", "memory.high", "memory.limit_in_bytes")) {
-                    String limit = Files.isReadable(group.resolve(name))
-                            ? Files.readAllLines(group.resolve(name)).get(0)
-                            : "";
-                    bytes = limit.matches("\\d{1,18}") ? Math.min(bytes, Long.parseLong(limit)) : bytes;
-                }
+                bytes = Math.min(bytes, lowestLimitOf(group));
+            }
+        }
+        return bytes;
+    }
+
+    /** Returns {@link Long#MAX_VALUE} if the cgroup has no limit. */
+    private static long lowestLimitOf(Path group) throws IOException {
+        long bytes = Long.MAX_VALUE;
+        for (String name : List.of("memory.max", "memory.high", "memory.limit_in_bytes")) {
+            Path file = group.resolve(name);
+            if (!Files.isReadable(file)) {
+                continue;
+            }
+            String limit = Files.readAllLines(file).get(0);
+            if (limit.matches("\\d{1,18}")) {
+                bytes = Math.min(bytes, Long.parseLong(limit));
             }
         }
         return bytes;

@@ -5,7 +5,7 @@ import java.time.Duration;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Ends programs together with the processes that they have started. */
+/** Terminates programs together with the processes that they have started. */
 public final class ProcessSessions {
     private static final Logger LOG = LoggerFactory.getLogger(ProcessSessions.class);
 

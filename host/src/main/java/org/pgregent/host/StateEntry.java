@@ -8,7 +8,7 @@ public enum StateEntry {
     LOCK("agent.lock"),
     /** The cluster to which the data directory belongs, and the machine that recorded that. */
     CLUSTER("cluster"),
-    /** What this node has last heard of the cluster, by which it recognizes an outdated DCS. */
+    /** The last known state of the cluster, by which this node recognizes an outdated DCS. */
     EVIDENCE("evidence"),
     /** The private directory of the DCS plug-in. */
     DCS("store"),
@@ -32,23 +32,23 @@ public enum StateEntry {
     INITDB_PASSWORD("initdb.pw"),
     /** The pg_hba.conf of the first start after a custom bootstrap. */
     BOOTSTRAP_RULES("bootstrap_hba.conf"),
-    /** It exists from the request for a promotion until the promotion has ended. */
+    /** A marker file that exists from the request for a promotion until the promotion has ended. */
     PROMOTING("promoting"),
-    /** It exists until a cloned standby has caught up. */
+    /** A marker file that exists until a cloned standby has caught up. */
     FRESH_COPY("fresh-copy"),
-    /** It exists while strict mode keeps the clients out. */
+    /** A marker file that exists while strict mode keeps the clients out. */
     CLIENTS_HELD("clients-held"),
     /** The checkpoint that the agent's crash recovery has written. */
     OWN_CHECKPOINT("own-checkpoint"),
     /** The timeline on which this node was last the primary. */
     PRIMARY_TIMELINE("primary-timeline"),
-    /** It exists while the data directory is incomplete. */
+    /** A marker file that exists while the data directory is incomplete. */
     UNFINISHED("unfinished"),
     /** The tablespaces of that incomplete data directory. */
     UNFINISHED_TABLESPACES("unfinished.tablespaces"),
-    /** It exists until pg_rewind has succeeded. */
+    /** A marker file that exists until pg_rewind has succeeded. */
     REWINDING("rewinding"),
-    /** What earlier versions wrote in place of {@link #UNFINISHED}. */
+    /** The file that earlier versions wrote in place of {@link #UNFINISHED}. */
     FILLING("filling"),
     /** The WAL files that this node could not archive as the primary. */
     UNARCHIVED_WAL("unarchived-wal"),
@@ -60,7 +60,7 @@ public enum StateEntry {
     OPERATIONS("operations.json"),
     /** The configuration and the log of the included PgBouncer. */
     POOLER("pooler"),
-    /** It exists while this node takes part in a restore or an upgrade of the cluster. */
+    /** A file that exists while this node takes part in a restore or an upgrade of the cluster. */
     GENERATION_WORK("generation-work.json"),
     /** The journals of the renames that have replaced the data directory. */
     INSTALLATIONS("installations"),

@@ -52,13 +52,13 @@ public final class ReplacedServer {
         process.requireStopped("replacing the data directory");
     }
 
-    /** Hides from the agent the servers that pg_upgrade starts, or ends that. */
+    /** Sets whether the servers that pg_upgrade starts are hidden from the agent. */
     public void leaveAlone(boolean alone) {
         controlData.clearCache();
         frozen = alone ? Optional.of(observe(Duration.ofSeconds(10))) : Optional.empty();
     }
 
-    /** Forgets what was known about the former data directory. */
+    /** Forgets what was known about the old data directory. */
     public void replaced() throws PostgresException, IOException {
         if (Files.exists(files.config().dataDir())) {
             directory.markComplete();

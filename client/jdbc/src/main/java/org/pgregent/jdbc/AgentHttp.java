@@ -21,9 +21,9 @@ final class AgentHttp {
     }
 
     /**
-     * Lets the threads of a client end. They normally do once it has been collected and has no open request. Before
-     * Java 21, a response that was canceled counts as open forever, and only an interrupt of the selector thread ends
-     * them.
+     * Makes the threads of an HTTP client exit. They normally exit once the client has been garbage-collected and has
+     * no open request. Before Java 21, a canceled response counts as open forever, so the selector thread must be
+     * interrupted.
      */
     static void release(HttpClient client) {
         Matcher id = Pattern.compile("\\((\\d+)\\)$").matcher(client.toString());

@@ -93,11 +93,7 @@ final class AgentWatcher implements Runnable {
                     }
                 } catch (IOException | IllegalArgumentException e) {
                     Failure failure = diagnose(e);
-                    LOG.log(
-                            failing ? Level.DEBUG : failure.permanent() ? Level.WARNING : Level.INFO,
-                            "The agent at {0} is unavailable: {1}",
-                            agent,
-                            failure.text());
+                    LOG.log(logLevel(failure), "The agent at {0} is unavailable: {1}", agent, failure.text());
                     failures.accept(Optional.of(failure));
                     failing = true;
                 }
@@ -107,6 +103,13 @@ final class AgentWatcher implements Runnable {
         } catch (InterruptedException closed) {
             Thread.currentThread().interrupt();
         }
+    }
+
+    private Level logLevel(Failure failure) {
+        if (failing) {
+            return Level.DEBUG;
+        }
+        return failure.permanent() ? Level.WARNING : Level.INFO;
     }
 
     /**
@@ -147,9 +150,10 @@ final class AgentWatcher implements Runnable {
     }
 
     static <T extends Throwable> Optional<T> causeOfType(@Nullable Throwable failure, Class<T> type) {
-        return failure == null
-                ? Optional.empty()
-                : type.isInstance(failure) ? Optional.of(type.cast(failure)) : causeOfType(failure.getCause(), type);
+        if (failure == null) {
+            return Optional.empty();
+        }
+        return type.isInstance(failure) ? Optional.of(type.cast(failure)) : causeOfType(failure.getCause(), type);
     }
 
     private void poll() throws IOException, InterruptedException {

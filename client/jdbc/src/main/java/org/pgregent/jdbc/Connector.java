@@ -32,7 +32,7 @@ final class Connector {
     record Link(BaseConnection connection, Optional<Socket> socket) implements AutoCloseable {
 
         /**
-         * Java cannot close a TLS socket while a thread is blocked in sending on it, so the one below is closed first.
+         * Java cannot close a TLS socket while a thread is blocked in sending on it, so the TCP socket is closed first.
          */
         void abort() {
             try {
@@ -98,7 +98,7 @@ final class Connector {
         }
     }
 
-    /** Ignores the JVM's SOCKS proxy. If one is set, pgjdbc leaves the DNS lookup to it, so that is done here. */
+    /** Ignores the JVM's SOCKS proxy. If a proxy is set, pgjdbc skips the DNS lookup, so this class does it. */
     private static final class DirectSocket extends Socket {
 
         /**

@@ -33,8 +33,8 @@ final class JdbcCalls implements InvocationHandler {
     private static final Class<?>[] CONNECTION = {Connection.class, PGConnection.class};
 
     /**
-     * The server has ended the session while no commit was under way: by one of its timeouts for idle or long
-     * transactions.
+     * The SQLSTATEs of the server's timeouts for idle sessions and for idle or long transactions. They terminate a
+     * session only while no commit is in progress.
      */
     private static final Set<String> SERVER_TIMEOUTS = Set.of("25P03", "25P04", "57P05");
 
@@ -119,12 +119,13 @@ final class JdbcCalls implements InvocationHandler {
                 session.statementDeadline = System.nanoTime();
                 return forward(target, method, arguments);
             }
-            case "addBatch" ->
-                sql = arguments != null
-                                && first(arguments) instanceof String text
-                                && MAY_COMMIT.matcher(text).find()
-                        ? text
-                        : sql;
+            case "addBatch" -> {
+                if (arguments != null
+                        && first(arguments) instanceof String text
+                        && MAY_COMMIT.matcher(text).find()) {
+                    sql = text;
+                }
+            }
             default -> {}
         }
         return parent == null
@@ -162,7 +163,7 @@ final class JdbcCalls implements InvocationHandler {
             }
             // An application that skips the commit on a closed connection would not learn of its lost transaction.
             case "isClosed" -> {
-                return session.isClosed() && (session.reported || !session.inTransaction());
+                return session.isClosed() && !hasUnreportedTransaction();
             }
             case "getAutoCommit", "isReadOnly" -> {
                 if (session.isClosed() && session.end() != Session.End.CLOSED) {
@@ -183,9 +184,7 @@ final class JdbcCalls implements InvocationHandler {
         session.lock.lock();
         try {
             return switch (method.getName()) {
-                case "isValid" ->
-                    (Boolean) Objects.requireNonNull(call(method, arguments, false))
-                            && (session.inTransaction() || !session.router.mustLeave(session));
+                case "isValid" -> (Boolean) Objects.requireNonNull(call(method, arguments, false)) && mayStayOnServer();
                 case "setSchema", "getSchema" -> outsideTransaction(method, arguments);
                 case "setAutoCommit" -> {
                     call(method, arguments, false);
@@ -197,6 +196,14 @@ final class JdbcCalls implements InvocationHandler {
         } finally {
             session.lock.unlock();
         }
+    }
+
+    private boolean hasUnreportedTransaction() {
+        return !session.reported && session.inTransaction();
+    }
+
+    private boolean mayStayOnServer() {
+        return session.inTransaction() || !session.router.mustLeave(session);
     }
 
     /**
@@ -267,10 +274,12 @@ final class JdbcCalls implements InvocationHandler {
             String text = arguments != null && first(arguments) instanceof String given ? given : "";
             return new JdbcCalls(session, result, this, text, type, PGStatement.class).proxy;
         }
-        boolean live = result instanceof ResultSet rows
-                && target instanceof Statement
-                && (rows.getFetchSize() > 0 || rows.getConcurrency() == ResultSet.CONCUR_UPDATABLE);
+        boolean live = result instanceof ResultSet rows && target instanceof Statement && canUseSession(rows);
         return live || type == DatabaseMetaData.class ? new JdbcCalls(session, result, this, "", type).proxy : result;
+    }
+
+    private static boolean canUseSession(ResultSet rows) throws SQLException {
+        return rows.getFetchSize() > 0 || rows.getConcurrency() == ResultSet.CONCUR_UPDATABLE;
     }
 
     /**
@@ -290,10 +299,11 @@ final class JdbcCalls implements InvocationHandler {
             }
             case "commit" -> idle && !session.reported;
             case "clearWarnings", "getWarnings" -> !session.reported;
-            default ->
-                method.getName().startsWith("set")
-                        && method.getReturnType() == void.class
-                        && (idle || session.reported);
+            default -> {
+                boolean isSetter = method.getName().startsWith("set") && method.getReturnType() == void.class;
+                boolean hidesNoOutcome = idle || session.reported;
+                yield isSetter && hidesNoOutcome;
+            }
         };
     }
 
@@ -303,8 +313,8 @@ final class JdbcCalls implements InvocationHandler {
             return false;
         } else if (isStatement(method.getName())) {
             String text = arguments != null && first(arguments) instanceof String given ? given : sql;
-            return session.autoCommit && before == TransactionState.IDLE
-                    || MAY_COMMIT.matcher(text).find();
+            boolean commitsByItself = session.autoCommit && before == TransactionState.IDLE;
+            return commitsByItself || MAY_COMMIT.matcher(text).find();
         }
         boolean commits = method.getName().equals("commit") || method.getName().equals("setAutoCommit");
         return commits && before == TransactionState.OPEN && !session.connection.hintReadOnly();
@@ -330,20 +340,23 @@ final class JdbcCalls implements InvocationHandler {
             session.router.reportFailure();
         }
         boolean timedOut = e.getCause() instanceof SocketTimeoutException || SERVER_TIMEOUTS.contains(state);
-        boolean lost = end == Session.End.LOST || end == null && !timedOut && !session.router.hasSurvived(session);
-        if (inDoubt && (lost || state.startsWith("08"))) {
+        boolean foundLost = end == null && !timedOut && !session.router.hasSurvived(session);
+        boolean lost = end == Session.End.LOST || foundLost;
+        boolean connectionFailed = lost || state.startsWith("08");
+        if (inDoubt && connectionFailed) {
             return new SQLNonTransientConnectionException(
                     "the connection to the server was lost during a commit;"
                             + " check whether the transaction was committed before you repeat it",
                     "08007",
                     e);
         }
-        return lost
-                ? new SQLTransactionRollbackException(
-                        "the connection to the server was lost, and nothing was committed;"
-                                + " repeat the transaction on a new connection",
-                        "40001",
-                        e)
-                : e;
+        if (lost) {
+            return new SQLTransactionRollbackException(
+                    "the connection to the server was lost, and nothing was committed;"
+                            + " repeat the transaction on a new connection",
+                    "40001",
+                    e);
+        }
+        return e;
     }
 }

@@ -53,9 +53,18 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
         if (!parts.matches()) {
             throw invalid("it must have the form jdbc:pgregent://host:8008,host:8008/database?name=value");
         }
+        Map<String, String> given = parameters(Objects.toString(parts.group(3), ""), properties);
+        Agents agents = parseAgents(parts.group(1), given);
+        Route route = parseRoute(Objects.toString(parts.group(2), ""), given);
+        long seconds = number(given, "loginTimeout", DriverManager.getLoginTimeout());
+        long waitSeconds = seconds > 0 ? Math.min(seconds, Integer.MAX_VALUE) : DEFAULT_WAIT_SECONDS;
+        return new JdbcUrl(agents, route, Duration.ofSeconds(waitSeconds));
+    }
+
+    private static Map<String, String> parameters(String query, Properties properties) throws SQLException {
         Map<String, String> given = new HashMap<>();
         properties.stringPropertyNames().forEach(name -> given.put(name, properties.getProperty(name)));
-        for (String pair : Objects.toString(parts.group(3), "").split("&")) {
+        for (String pair : query.split("&")) {
             String[] both = pair.split("=", 2);
             if (!pair.isEmpty()) {
                 given.put(both[0], both.length == 2 ? decode(both[1], "the value of " + both[0]) : "");
@@ -70,10 +79,14 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
         } catch (IllegalArgumentException e) {
             throw invalid(String.valueOf(e.getMessage()));
         }
+        return given;
+    }
+
+    private static Agents parseAgents(String hosts, Map<String, String> given) throws SQLException {
         boolean verifies = SslParameters.verify(given);
         boolean https = choice(given, "agentTls", Boolean.toString(verifies), Map.of("true", true, "false", false));
         List<URI> uris = new ArrayList<>();
-        for (String address : addresses(parts.group(1), DEFAULT_PORT)) {
+        for (String address : addresses(hosts, DEFAULT_PORT)) {
             URI uri = URI.create((https ? "https://" : "http://") + address + "/");
             if (uri.getHost() == null) {
                 throw invalid(
@@ -83,10 +96,14 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
         }
         Map<String, String> tls = new HashMap<>(https ? given : Map.of());
         tls.keySet().retainAll(Set.of("sslrootcert", "sslcert", "sslkey", "sslpassword"));
+        return new Agents(uris, tls);
+    }
+
+    private static Route parseRoute(String encodedDatabase, Map<String, String> given) throws SQLException {
         Map<String, String> driver = new HashMap<>(given);
         driver.keySet().removeAll(OWN_PARAMETERS.keySet());
-        Route route = new Route(
-                decode(Objects.toString(parts.group(2), ""), "the database name"),
+        return new Route(
+                decode(encodedDatabase, "the database name"),
                 driver,
                 choice(
                         given,
@@ -101,11 +118,6 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
                                 Route.Target.PREFER_SECONDARY)),
                 number(given, "maxLagBytes", Long.MAX_VALUE),
                 given.containsKey("servers") ? addresses(given.get("servers"), 5432) : List.of());
-        long seconds = number(given, "loginTimeout", DriverManager.getLoginTimeout());
-        return new JdbcUrl(
-                new Agents(uris, tls),
-                route,
-                Duration.ofSeconds(seconds > 0 ? Math.min(seconds, Integer.MAX_VALUE) : DEFAULT_WAIT_SECONDS));
     }
 
     private static List<String> addresses(String list, int defaultPort) throws SQLException {

@@ -61,15 +61,15 @@ record Report(
         long millis = cluster.get("drain_timeout_ms") instanceof String text && text.matches("\\d{1,9}")
                 ? Long.parseLong(text)
                 : 2000;
+        long pauseSeconds = cluster.get("pause_seconds") instanceof String text && text.matches("\\d{1,5}")
+                ? Long.parseLong(text)
+                : 0;
         return new Report(
                 List.copyOf(members),
                 unbalanced,
                 "true".equals(cluster.get("draining")),
                 Duration.ofMillis(millis),
-                Duration.ofSeconds(
-                        cluster.get("pause_seconds") instanceof String text && text.matches("\\d{1,5}")
-                                ? Long.parseLong(text)
-                                : 0),
+                Duration.ofSeconds(pauseSeconds),
                 pushed);
     }
 

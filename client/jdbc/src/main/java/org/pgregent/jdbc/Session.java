@@ -145,8 +145,7 @@ final class Session {
                 abort(End.LOST);
             }
             checkedAt = failures;
-            // A drain waits for a thread that has a connection, so that thread must not wait for the drain.
-            if (isClosed() || isDraining() && !router.cluster.anySession(Session::isLentToCurrentThread)) {
+            if (isClosed() || mustWaitForDrain()) {
                 return null;
             }
             Loan next = new Loan();
@@ -155,6 +154,11 @@ final class Session {
         } finally {
             lock.unlock();
         }
+    }
+
+    /** A drain waits for a thread that has a connection, so that thread must not wait for the drain. */
+    private boolean mustWaitForDrain() {
+        return isDraining() && !router.cluster.anySession(Session::isLentToCurrentThread);
     }
 
     /** The pool may have lent the session again already. */
@@ -185,10 +189,12 @@ final class Session {
             return false;
         }
         Loan current = loan.get();
-        return current == null
-                ? !router.cluster.anySession(Session::isLent)
-                : (autoCommit || unwrapped)
-                        && router.cluster.topology().hasDrainedForHalfItsTime(current.startNanos, System.nanoTime());
+        if (current == null) {
+            return !router.cluster.anySession(Session::isLent);
+        }
+        boolean mayCloseWhileLent = autoCommit || unwrapped;
+        return mayCloseWhileLent
+                && router.cluster.topology().hasDrainedForHalfItsTime(current.startNanos, System.nanoTime());
     }
 
     /** Called with the lock before each statement, so that no transaction begins on a session that must close. */
@@ -203,12 +209,19 @@ final class Session {
         Long deadline = statementDeadline;
         if (isClosed()) {
             router.remove(this);
-        } else if (router.isLost(this)
-                || deadline != null && System.nanoTime() - deadline > 0 && router.isDown(address)) {
+        } else if (router.isLost(this) || isOverdueOnDownServer(deadline)) {
             executor.execute(() -> abort(End.LOST));
-        } else if (!lock.isLocked() && isQuiet() && (mustDrain() || needsDrainLockUpdate())) {
+        } else if (!lock.isLocked() && isQuiet() && needsIdleMaintenance()) {
             executor.execute(this::maintainIdle);
         }
+    }
+
+    private boolean isOverdueOnDownServer(@Nullable Long deadline) {
+        return deadline != null && System.nanoTime() - deadline > 0 && router.isDown(address);
+    }
+
+    private boolean needsIdleMaintenance() {
+        return mustDrain() || needsDrainLockUpdate();
     }
 
     private boolean isQuiet() {
@@ -241,7 +254,7 @@ final class Session {
         }
     }
 
-    /** A client that would not hear of a drain must not make the leader wait. */
+    /** A client that would not be notified of a drain must not make the leader wait. */
     private boolean wantsDrainLock() {
         return !standby && router.cluster.topology().pushed();
     }

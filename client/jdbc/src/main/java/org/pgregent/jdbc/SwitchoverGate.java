@@ -68,18 +68,7 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
         Map<Session, Integer> closed = new HashMap<>();
         try {
             while (true) {
-                Connection pooled;
-                try {
-                    pooled = source.get();
-                } catch (SQLException e) {
-                    // A drain can close a new connection while the pool is initializing it.
-                    if (AgentWatcher.causeOfType(e, JdbcCalls.SessionClosedException.class)
-                                    .isEmpty()
-                            || isOver(start)) {
-                        throw e;
-                    }
-                    continue;
-                }
+                Connection pooled = takeFromPool(source, start);
                 Session session;
                 Session.Loan loan = null;
                 try {
@@ -105,6 +94,21 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new SQLException("interrupted while waiting for the end of a switchover", "08001", e);
+        }
+    }
+
+    private Connection takeFromPool(Source source, long start) throws SQLException {
+        while (true) {
+            try {
+                return source.get();
+            } catch (SQLException e) {
+                // A drain can close a new connection while the pool is initializing it.
+                boolean sessionClosed = AgentWatcher.causeOfType(e, JdbcCalls.SessionClosedException.class)
+                        .isPresent();
+                if (!sessionClosed || isOver(start)) {
+                    throw e;
+                }
+            }
         }
     }
 
@@ -236,6 +240,9 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
 
     @Override
     public <T> T unwrap(Class<T> type) throws SQLException {
-        return type.isInstance(this) ? type.cast(this) : type.isInstance(pool) ? type.cast(pool) : pool.unwrap(type);
+        if (type.isInstance(this)) {
+            return type.cast(this);
+        }
+        return type.isInstance(pool) ? type.cast(pool) : pool.unwrap(type);
     }
 }

@@ -17,7 +17,10 @@ import org.springframework.core.Ordered;
 final class PoolGates implements BeanPostProcessor, Ordered {
 
     static boolean isOurs(@Nullable Object setting) {
-        return setting instanceof RegentDataSource || setting instanceof String url && url.startsWith("jdbc:pgregent:");
+        if (setting instanceof String url) {
+            return url.startsWith("jdbc:pgregent:");
+        }
+        return setting instanceof RegentDataSource;
     }
 
     /** The gate must see the pool itself, before a tracing library wraps it. */

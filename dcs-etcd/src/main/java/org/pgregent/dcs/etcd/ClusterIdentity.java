@@ -34,9 +34,11 @@ final class ClusterIdentity {
         }
         Long before = reported.put(server, id);
         if (current != 0 && id != current) {
-            boolean rebuilt = nanos - answeredNanos > GONE_AFTER.toNanos()
-                    || before != null && before == current
-                    || 2 * reported.values().stream().filter(each -> each == id).count() > servers;
+            boolean clusterIsSilent = nanos - answeredNanos > GONE_AFTER.toNanos();
+            boolean serverChangedId = before != null && before == current;
+            boolean majorityHasNewId =
+                    2 * reported.values().stream().filter(each -> each == id).count() > servers;
+            boolean rebuilt = clusterIsSilent || serverChangedId || majorityHasNewId;
             if (!rebuilt) {
                 if (before == null || before != id) {
                     LOG.warn(

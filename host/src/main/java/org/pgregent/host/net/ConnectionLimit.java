@@ -52,8 +52,8 @@ public final class ConnectionLimit<C> {
     }
 
     /**
-     * Counts the connection, unless that would displace one of a source that has hardly more. This suits clients that
-     * reconnect at once, which would otherwise displace each other without end.
+     * Counts the connection. At the limit, it is refused unless another source has at least two connections more than
+     * its own. This suits clients that reconnect at once, which would otherwise displace each other without end.
      *
      * @return false if the connection is refused
      */

@@ -46,7 +46,7 @@ public final class CertificateDates {
 
     /**
      * Returns a client's context that ignores the dates of one server: the one that has the key of this machine's own
-     * certificate. A node can thus be managed after that has expired. Host names are verified as usual.
+     * certificate. A node can thus be managed after its certificate has expired. Host names are verified as usual.
      *
      * @param own the certificate file, which is read only when a server is rejected for its dates
      */

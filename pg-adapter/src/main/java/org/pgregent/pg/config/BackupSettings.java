@@ -29,7 +29,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
     public static final String RISK = "Anyone who has its keys can have changed a backup or the WAL, and a restore then"
             + " runs that person's programs as the user postgres.";
 
-    /** An archive_command that does nothing. With it archive_mode can stay on, whose change would need a restart. */
+    /** An archive_command that does nothing. It lets archive_mode stay on, which avoids a restart. */
     public static final String NO_ARCHIVE = "true";
 
     public static Optional<BackupSettings> of(Map<String, Object> postgresql) {
@@ -51,7 +51,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
         return Optional.ofNullable(section.get(OWNER)).map(String::valueOf).filter(owner -> !owner.isEmpty());
     }
 
-    /** The section can also say this while backups are disabled. An invalid value counts as false. */
+    /** Reads {@code trusted}, which can be set even while backups are disabled. An invalid value counts as false. */
     public static boolean isTrusted(Map<String, Object> section) {
         Object declared = section.get(TRUSTED);
         return declared == null || Conversions.bool(declared).orElse(false);

@@ -58,13 +58,17 @@ public final class ParameterCheck {
         } catch (IOException e) {
             throw new PostgresException("cannot check the parameters: " + DataDirectory.reason(e), e);
         }
-        Optional.ofNullable(parameters.get("shared_buffers"))
-                .filter(value -> Conversions.integer(value, "8kB")
-                        .filter(pages -> pages > memoryBytes / 8192)
-                        .isPresent())
-                .ifPresent(value -> errors.add(
-                        "shared_buffers = %s is more than the %s MB of memory".formatted(value, memoryBytes >> 20)));
+        String sharedBuffers = parameters.get("shared_buffers");
+        if (sharedBuffers != null && exceedsMemory(sharedBuffers, memoryBytes)) {
+            errors.add(
+                    "shared_buffers = %s is more than the %s MB of memory".formatted(sharedBuffers, memoryBytes >> 20));
+        }
         return errors;
+    }
+
+    private static boolean exceedsMemory(String sharedBuffers, long memoryBytes) {
+        Optional<Long> pages = Conversions.integer(sharedBuffers, "8kB");
+        return pages.isPresent() && pages.get() > memoryBytes / 8192;
     }
 
     private List<String> rejected(SortedMap<String, String> proposed, Deadline deadline)
@@ -73,7 +77,7 @@ public final class ParameterCheck {
         List<String> errors = new ArrayList<>();
         Path draft = Files.createTempFile(files.config().directories().stateDir(), "proposed", ".conf");
         try {
-            // PostgreSQL looks at the values only when it knows all names.
+            // PostgreSQL checks the values only if all names are valid, so repeat without the rejected parameters.
             for (int before = -1; before != left.size() && !left.isEmpty(); ) {
                 before = left.size();
                 ConfigPlan plan = new ConfigPlan(
@@ -104,18 +108,21 @@ public final class ParameterCheck {
                             .lines());
             String path = parameters.getOrDefault(
                     "dynamic_library_path", files.value("dynamic_library_path").orElse("$libdir"));
-            Stream.of(parameters.getOrDefault(parameter, "").split(","))
-                    .map(name -> name.strip().replace("\"", ""))
-                    .filter(name -> !name.isEmpty())
-                    .filter(name -> Stream.of(path.split(":"))
-                            .map(directory -> name.contains("/") ? name : directory + "/" + name)
-                            .map(file -> file.replace("$libdir", libdir).replaceFirst("(\\.so)?$", ".so"))
-                            .noneMatch(file ->
-                                    Files.isRegularFile(files.config().dataDir().resolve(file))))
-                    .forEach(name -> errors.add(
-                            "the library \"%s\" of %s is not installed in %s".formatted(name, parameter, libdir)));
+            for (String entry : parameters.getOrDefault(parameter, "").split(",", -1)) {
+                String name = entry.strip().replace("\"", "");
+                if (!name.isEmpty() && !isInstalled(name, path, libdir)) {
+                    errors.add("the library \"%s\" of %s is not installed in %s".formatted(name, parameter, libdir));
+                }
+            }
         }
         return errors;
+    }
+
+    private boolean isInstalled(String name, String searchPath, String libdir) {
+        return Stream.of(searchPath.split(":"))
+                .map(directory -> name.contains("/") ? name : directory + "/" + name)
+                .map(file -> file.replace("$libdir", libdir).replaceFirst("(\\.so)?$", ".so"))
+                .anyMatch(file -> Files.isRegularFile(files.config().dataDir().resolve(file)));
     }
 
     /** Returns the errors that these programs, of another version, find in the present configuration files. Blocks. */

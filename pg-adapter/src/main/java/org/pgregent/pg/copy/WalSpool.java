@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 public record WalSpool(PgConfig config) {
     private static final Logger LOG = LoggerFactory.getLogger(WalSpool.class);
 
-    /** The node rejoins only afterwards. The latest files come last, and the new primary is likely to have those. */
+    /** The copy delays the node's rejoining. The latest files come last, and the new primary probably has them. */
     private static final Duration COPY_TIMEOUT = Duration.ofSeconds(10);
 
     private static final String DRAFT = "draft";

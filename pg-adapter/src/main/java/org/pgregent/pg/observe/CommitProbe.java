@@ -104,7 +104,7 @@ public final class CommitProbe {
                     new Result(State.READ_ONLY, Duration.ofSeconds((long) row.getDouble("loaded"))), Optional.empty());
         } else if (row.getLong("xid_age") >= XID_AGE_MAX) {
             return new Sample(new Result(State.WRAPAROUND), Optional.empty());
-        } else if (needed > 0 && (waiter != null || row.getInt("caught_up") < needed)) {
+        } else if (needed > 0 && standbysAreBehind(row, needed)) {
             // With remote_apply, commits can wait although the standby receives WAL.
             String[] positions = waiter != null ? replayed : received;
             return new Sample(
@@ -114,5 +114,9 @@ public final class CommitProbe {
             return new Sample(new Result(State.WAITS_FOR_DISK, STANDSTILL), Optional.of(row.getString("flushed")));
         }
         return new Sample(new Result(State.COMMITS), Optional.empty());
+    }
+
+    private static boolean standbysAreBehind(ResultSet row, int needed) throws SQLException {
+        return row.getString("first_waiter") != null || row.getInt("caught_up") < needed;
     }
 }

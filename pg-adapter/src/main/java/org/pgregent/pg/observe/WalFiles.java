@@ -97,11 +97,7 @@ final class WalFiles {
         long at = offset == 0 ? LONG_HEADER : SHORT_HEADER;
         if ((page.getShort(PAGE_FLAGS) & CONTINUES_RECORD) != 0) {
             long remaining = Integer.toUnsignedLong(page.getInt(PAGE_REMAINING));
-            if (remaining < RECORD_HEADER
-                    && (offset == 0
-                            || read(file, offset - RECORD_HEADER + remaining, Integer.BYTES)
-                                            .getInt(0)
-                                    == RECORD_HEADER)) {
+            if (remaining < RECORD_HEADER && mayContinueSwitchRecord(file, offset, remaining)) {
                 return segmentSize;
             }
             at += aligned(remaining);
@@ -120,6 +116,14 @@ final class WalFiles {
             at += aligned(length);
         }
         return offset + Math.min(at, pageSize);
+    }
+
+    /** Checks the length of the record that began on the previous page, unless that page is in another segment. */
+    private static boolean mayContinueSwitchRecord(FileChannel file, long offset, long remaining) throws IOException {
+        if (offset == 0) {
+            return true;
+        }
+        return read(file, offset - RECORD_HEADER + remaining, Integer.BYTES).getInt(0) == RECORD_HEADER;
     }
 
     private static long aligned(long length) {

@@ -16,7 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Makes a restore_command fail that hangs. A standby runs that command before it connects to a primary, and several
+ * Makes a hanging restore_command fail. A standby runs that command before it connects to a primary, and several
  * times during its promotion, so a repository that hangs would keep the cluster from committing.
  *
  * <p>PostgreSQL shuts down if the command dies of a signal. The command therefore runs in a shell that reports an
@@ -39,10 +39,10 @@ public final class RestoreTimeout {
     private Deadline nextScan = Deadline.in(Duration.ZERO);
     private Optional<Upstream> upstream = Optional.empty();
 
-    /** It is present at first, because the previous agent may have left the marker behind. */
+    /** When the marker file is deleted. This is due at first, because the previous agent may have left the file. */
     private Optional<Deadline> bypassEnd = Optional.of(Deadline.in(Duration.ZERO));
 
-    /** It doubles with each timeout, so that a slow archive still delivers the WAL that no server has. */
+    /** The limit doubles with each timeout, so that a slow archive still delivers the WAL that no server has. */
     private long timeoutMultiplier = 1;
 
     public RestoreTimeout(Path dataDir, PgProcess process) {
@@ -81,18 +81,25 @@ public final class RestoreTimeout {
         }
         boolean mayRestore = !view.isStopped() && !view.isPrimary();
         try {
-            if (bypassEnd.isPresent() && (bypassEnd.get().hasPassed() || !mayRestore)) {
-                if (Files.exists(dataDir.resolve(MARKER))) {
-                    Files.delete(dataDir.resolve(MARKER));
-                }
-                bypassEnd = Optional.empty();
-            }
+            endBypassIfDue(mayRestore);
             if (limit.isPresent() && mayRestore && !view.isStreaming() && nextScan.hasPassed()) {
                 nextScan = Deadline.in(SCAN_INTERVAL);
                 cancelIfOverdue(limit.get().multipliedBy(timeoutMultiplier));
             }
         } catch (IOException e) {
             LOG.warn("Cannot limit the time of restore_command with {}: {}", MARKER, DataDirectory.reason(e));
+        }
+    }
+
+    private void endBypassIfDue(boolean mayRestore) throws IOException {
+        if (bypassEnd.isEmpty()) {
+            return;
+        }
+        if (bypassEnd.get().hasPassed() || !mayRestore) {
+            if (Files.exists(dataDir.resolve(MARKER))) {
+                Files.delete(dataDir.resolve(MARKER));
+            }
+            bypassEnd = Optional.empty();
         }
     }
 

@@ -15,15 +15,18 @@ public final class VersionedBinDir {
 
     private VersionedBinDir() {}
 
-    /** The result may not exist. */
+    /** Returns the bin directory for the given major version. The directory may not exist. */
     public static Path of(Path binDir, Optional<String> template, int version) {
+        if (template.isPresent()) {
+            return Path.of(template.get().replace("{major_version}", Integer.toString(version)));
+        }
         Matcher parts = NUMBER.matcher(binDir.toString());
-        return Path.of(template.map(text -> text.replace("{major_version}", "" + version))
-                .orElse(parts.matches() ? parts.group(1) + version + parts.group(3) : binDir.toString()));
+        return parts.matches() ? Path.of(parts.group(1) + version + parts.group(3)) : binDir;
     }
 
     /**
-     * Returns the directory that suits the data. A configured one counts as it is until the first restore or upgrade.
+     * Returns the bin directory for the version of the data directory. A configured bin directory is used unchanged
+     * until the first restore or upgrade.
      *
      * @param cloned the version of the cluster, which counts while there is no data
      */
@@ -39,9 +42,14 @@ public final class VersionedBinDir {
             version = cloned;
         }
         Optional<Path> known = binDir.or(VersionedBinDir::found);
-        return version.flatMap(major -> known.map(directory -> of(directory, template, major)))
-                .filter(other -> Files.isDirectory(other) && !known.equals(Optional.of(other)))
-                .or(() -> binDir);
+        if (version.isEmpty() || known.isEmpty()) {
+            return binDir;
+        }
+        Path other = of(known.get(), template, version.get());
+        if (Files.isDirectory(other) && !other.equals(known.get())) {
+            return Optional.of(other);
+        }
+        return binDir;
     }
 
     private static Optional<Path> found() {

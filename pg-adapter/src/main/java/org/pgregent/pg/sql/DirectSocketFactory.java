@@ -55,7 +55,7 @@ public final class DirectSocketFactory extends SocketFactory {
         throw new UnsupportedOperationException("pgjdbc connects its sockets itself");
     }
 
-    /** Ignores the JVM's SOCKS proxy. If one is set, pgjdbc leaves the DNS lookup to it, so that is done here. */
+    /** Ignores the JVM's SOCKS proxy. If a proxy is set, pgjdbc skips the DNS lookup, so this class does it. */
     private static final class DirectSocket extends Socket {
 
         DirectSocket() {

@@ -6,8 +6,8 @@ import org.pgregent.pg.config.PgConfig;
 import org.postgresql.util.PasswordUtil;
 
 /**
- * The password of the included pooler's role. It is derived from one that all nodes have. It thus needs no storage, and
- * a rotation replaces it too.
+ * The password of the included pooler's role. It is derived from a password that all nodes have, so it needs no
+ * storage, and a rotation replaces it too.
  */
 public final class PoolerPassword {
 

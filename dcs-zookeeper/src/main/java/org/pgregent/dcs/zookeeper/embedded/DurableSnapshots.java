@@ -33,8 +33,8 @@ final class DurableSnapshots extends FileTxnSnapLog {
     }
 
     /**
-     * A server calls this while it shuts down, and tolerates only an IOException. Any other would end every attempt to
-     * shut it down, so that it could never be restarted.
+     * A server calls this while it shuts down, and tolerates only an IOException. Any other exception would make
+     * every shutdown fail, so that the server could never be restarted.
      */
     @Override
     public long fastForwardFromEdits(DataTree tree, Map<Long, Integer> sessions, PlayBackListener listener)

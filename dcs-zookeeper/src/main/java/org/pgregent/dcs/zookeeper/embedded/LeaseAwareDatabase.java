@@ -56,13 +56,17 @@ final class LeaseAwareDatabase extends ZKDatabase {
      */
     Map<Long, Integer> timeLeft(long lastZxid) {
         Map<Long, Integer> left = new HashMap<>();
-        last.filter(logged -> logged.zxid() == lastZxid)
-                .map(logged -> TimeUnit.NANOSECONDS.toMillis(clock.getAsLong() - logged.nanos()))
-                .ifPresent(passed -> getSessionWithTimeOuts().forEach((session, timeout) -> {
-                    if (leases.contains(session) && passed <= timeout / 2) {
-                        left.put(session, (int) (timeout - passed));
-                    }
-                }));
+        Optional<Logged> logged = last;
+        if (logged.isEmpty() || logged.get().zxid() != lastZxid) {
+            return left;
+        }
+        long passed =
+                TimeUnit.NANOSECONDS.toMillis(clock.getAsLong() - logged.get().nanos());
+        getSessionWithTimeOuts().forEach((session, timeout) -> {
+            if (leases.contains(session) && passed <= timeout / 2) {
+                left.put(session, (int) (timeout - passed));
+            }
+        });
         return left;
     }
 }

@@ -169,7 +169,7 @@ final class ReplicationPort {
         }
     }
 
-    /** It has the methods that ZooKeeper's leader uses. */
+    /** The server socket for one term of leadership. It implements only the methods that ZooKeeper's leader uses. */
     private final class Term extends ServerSocket {
 
         Term() throws IOException {}
