@@ -197,9 +197,9 @@ final class PgServer {
         int major = PgVersions.ofDataDirectory(config.dataDir());
         boolean upstreamChanged =
                 !conninfo.equals(files.value("primary_conninfo")) || !slot.equals(files.value("primary_slot_name"));
-        boolean restart = upstreamChanged && !PgVersions.CONNINFO_RELOADABLE.isIn(major)
-                || !restore.equals(files.value("restore_command").orElse(""))
-                        && !PgVersions.RESTORE_COMMAND_RELOADABLE.isIn(major);
+        boolean restart = (upstreamChanged && !PgVersions.CONNINFO_RELOADABLE.isIn(major))
+                || (!restore.equals(files.value("restore_command").orElse(""))
+                        && !PgVersions.RESTORE_COMMAND_RELOADABLE.isIn(major));
         if (restart) {
             stop(StopMode.FAST, deadline);
             start(settings, role, deadline);

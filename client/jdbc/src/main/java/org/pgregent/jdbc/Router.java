@@ -129,8 +129,9 @@ final class Router {
      */
     boolean isLost(Session session) {
         Probe probe = servers.probes().get(session.address);
+        boolean serverRestarted = probe != null && probe.serverStart() > session.serverStart;
         return closed
-                || probe != null && probe.serverStart() > session.serverStart
+                || serverRestarted
                 || (session.standby ? servers.isLostStandby(session.address) : servers.isLostPrimary(session.address));
     }
 
@@ -236,8 +237,8 @@ final class Router {
         });
         for (Map.Entry<String, SQLException> entry : rejections.entrySet()) {
             if (rejections.size() == monitors.size()
-                    || route.target() != Route.Target.SECONDARY
-                            && servers.topology().agreedLeader().equals(Optional.of(entry.getKey()))) {
+                    || (route.target() != Route.Target.SECONDARY
+                            && servers.topology().agreedLeader().equals(Optional.of(entry.getKey())))) {
                 SQLException cause = entry.getValue();
                 throw new SQLException(entry.getKey() + ": " + cause.getMessage(), cause.getSQLState(), cause);
             }

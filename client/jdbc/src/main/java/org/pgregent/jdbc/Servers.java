@@ -82,9 +82,9 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
         return primary()
                 .map(primary -> timeline(primary) != timeline(address))
                 .orElseGet(() -> is(address, Role.STANDBY)
-                        || is(address, Role.DOWN)
+                        || (is(address, Role.DOWN)
                                 && topology.live()
-                                && !topology.leaders().contains(address));
+                                && !topology.leaders().contains(address)));
     }
 
     /** Returns whether the agents name another leader, whose server is not yet known to be the primary. */

@@ -42,10 +42,9 @@ record Topology(Map<URI, Report> reports, Report view, String lastLeader, Option
         boolean viewConfirmed = all.values().stream()
                 .anyMatch(other ->
                         !other.members().isEmpty() && other.leaderAddress().equals(view.leaderAddress()));
-        boolean current = leaderChanged
-                || !viewConfirmed
-                || view.leader().isEmpty() && before.members().isEmpty()
-                || report.leaderAddress().equals(view.leaderAddress()) && !report.equals(before);
+        boolean isFirstViewOfAgent = view.leader().isEmpty() && before.members().isEmpty();
+        boolean updatesSameLeader = report.leaderAddress().equals(view.leaderAddress()) && !report.equals(before);
+        boolean current = leaderChanged || !viewConfirmed || isFirstViewOfAgent || updatesSameLeader;
         Report next = current && !report.members().isEmpty() ? report : view;
 
         // An agent that cannot read the DCS does not know whether the drain is over.

@@ -122,8 +122,9 @@ record ConsulSettings(
 
     /** {@link URI#getHost} is null for a name with an underscore, which Docker Compose generates. */
     private static boolean hasHost(URI uri) {
-        return uri.getHost() != null
-                || uri.getRawAuthority() != null && uri.getRawAuthority().matches("[\\w.-]+(:\\d+)?");
+        boolean looksLikeHost =
+                uri.getRawAuthority() != null && uri.getRawAuthority().matches("[\\w.-]+(:\\d+)?");
+        return uri.getHost() != null || looksLikeHost;
     }
 
     private static int port(SettingsReader in) {

@@ -39,7 +39,8 @@ record ErrorClassifier(ConsulSettings settings) {
         if (status == 413) {
             return new DcsRefusedException(message);
         }
-        if (status == 429 || status == 500 && NOT_PROCESSED.contains(text)) {
+        boolean notProcessed = status == 500 && NOT_PROCESSED.contains(text);
+        if (status == 429 || notProcessed) {
             return new DcsUnavailableException(message);
         }
         if (status >= 300 && status < 500) {
@@ -84,7 +85,8 @@ record ErrorClassifier(ConsulSettings settings) {
                             + ".scheme to http, or use Consul's HTTPS port",
                     failure);
         }
-        if (text.contains("Received fatal alert") && text.contains("certificate") || text.contains("unknown_ca")) {
+        boolean certificateAlert = text.contains("Received fatal alert") && text.contains("certificate");
+        if (certificateAlert || text.contains("unknown_ca")) {
             return new DcsRefusedException(
                     "Consul at " + settings.address() + " rejected the client certificate (" + text + "); check "
                             + section + ".cert and " + section + ".key",

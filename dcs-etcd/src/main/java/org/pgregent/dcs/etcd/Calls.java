@@ -203,7 +203,7 @@ final class Calls {
             boolean slow = failure.sent() && failure.status().getCode() == Status.Code.DEADLINE_EXCEEDED;
             if (connection.recordFailure() > 1
                     || !slow
-                    || endpoints.all(deadline).size() > 1 && !(sentLate && connection.excuseOnce())) {
+                    || (endpoints.all(deadline).size() > 1 && !(sentLate && connection.excuseOnce()))) {
                 connector.switchServer(connection);
             }
         }

@@ -137,7 +137,8 @@ final class ApiClient {
                 exists ? path(name) : base + name.resource().path(),
                 edit.body().toString(),
                 deadline);
-        if (!answer.unsure() && (answer.status() == 409 || exists && answer.status() == 404)) {
+        boolean wasDeleted = exists && answer.status() == 404;
+        if (!answer.unsure() && (answer.status() == 409 || wasDeleted)) {
             return Optional.empty();
         }
         return Optional.of(
@@ -294,9 +295,8 @@ final class ApiClient {
                                 .map(text -> Long.parseLong(text) * SECOND)
                                 .orElse(0L));
                 boolean lockedOut = status == 401 && ++unauthorized == TRIES_WITH_401;
-                if (!broken && !TRANSIENT_STATUSES.contains(status)
-                        || lockedOut
-                        || wait + SECOND / 10 >= deadline.leftNanos()) {
+                boolean isFinalAnswer = !broken && !TRANSIENT_STATUSES.contains(status);
+                if (isFinalAnswer || lockedOut || wait + SECOND / 10 >= deadline.leftNanos()) {
                     return new Answer(status, response.body(), unsure);
                 }
                 deadline.sleep(wait, DCS_NAME);

@@ -86,7 +86,7 @@ final class KubernetesDcs implements Dcs {
         Stamp stamp = new Stamp(Stamp.random(), lease.map(OwnLease::term));
         ObjectStore.Outcome outcome = objects.update(mapping, deadline, edit -> {
             if (!isAsExpected(edit.before(), mapping, expect)
-                    || expect instanceof Expect.At && isHeldByAnotherPod(edit.before(), mapping)) {
+                    || (expect instanceof Expect.At && isHeldByAnotherPod(edit.before(), mapping))) {
                 return false;
             }
             objects.set(edit, mapping, value, stamp);

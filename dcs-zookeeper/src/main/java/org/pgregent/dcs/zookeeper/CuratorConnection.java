@@ -142,9 +142,13 @@ final class CuratorConnection implements OrderedHosts.Client {
      * {@link #handle} is still creating the handle.
      */
     synchronized boolean isExpiredByServer() {
-        return handle.getState() != ZooKeeper.States.CLOSED
-                || handle.getSessionTimeout() <= 0
-                        && (connectedOnce || System.nanoTime() - openedNanos < TimeUnit.MILLISECONDS.toNanos(ttlMs));
+        if (handle.getState() != ZooKeeper.States.CLOSED) {
+            return true;
+        }
+        if (handle.getSessionTimeout() > 0) {
+            return false;
+        }
+        return connectedOnce || System.nanoTime() - openedNanos < TimeUnit.MILLISECONDS.toNanos(ttlMs);
     }
 
     CuratorFramework curator() {

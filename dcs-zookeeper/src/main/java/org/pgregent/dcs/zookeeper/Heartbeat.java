@@ -92,7 +92,8 @@ final class Heartbeat {
             }
             long now = System.nanoTime();
             long left = livenessProof.untilProofNanos(now);
-            if (left <= 0 || forwardedAt.isPresent() && now - forwardedAt.getAsLong() >= 0) {
+            boolean wasForwarded = forwardedAt.isPresent() && now - forwardedAt.getAsLong() >= 0;
+            if (left <= 0 || wasForwarded) {
                 return true;
             }
             deadline.sleep(Math.min(left, interval.toNanos()), "ZooKeeper");

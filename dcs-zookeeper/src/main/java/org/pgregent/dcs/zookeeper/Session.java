@@ -158,7 +158,9 @@ final class Session {
         if (ended) {
             return connectedOnce;
         }
-        return givenUp || wrongCredentials && System.nanoTime() - refusedSinceNanos > AUTH_RETRY_DELAY.toNanos();
+        boolean authenticationRetryIsDue =
+                wrongCredentials && System.nanoTime() - refusedSinceNanos > AUTH_RETRY_DELAY.toNanos();
+        return givenUp || authenticationRetryIsDue;
     }
 
     boolean isConnected() {

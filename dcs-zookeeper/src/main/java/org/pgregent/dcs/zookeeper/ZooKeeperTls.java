@@ -95,7 +95,7 @@ public final class ZooKeeperTls {
         X509ExtendedKeyManager keys = tls.keyManager();
         String alias = keys.chooseClientAlias(KEY_TYPES, null, null);
         Certificate[] chain = alias == null ? new Certificate[0] : keys.getCertificateChain(alias);
-        if (chain.length == 0 || List.of(chain).equals(storedChain) && Files.exists(keyStore)) {
+        if (chain.length == 0 || (List.of(chain).equals(storedChain) && Files.exists(keyStore))) {
             return;
         }
         try {

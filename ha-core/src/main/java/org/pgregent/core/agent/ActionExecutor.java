@@ -292,7 +292,7 @@ final class ActionExecutor {
         Optional<Lease> held = lease.lease();
         // The guard must kill PostgreSQL before this lease expires. If a previous agent process left it a later
         // deadline, correct that before acquiring the leader key.
-        if (held.isEmpty() || guard.acknowledged().outlives(lease.view().writeRight()) && !guard.arm()) {
+        if (held.isEmpty() || (guard.acknowledged().outlives(lease.view().writeRight()) && !guard.arm())) {
             return false;
         }
         WriteResult result = dcs.put(

@@ -160,10 +160,12 @@ public final class Agent implements AutoCloseable {
     /** A cluster that began as a standby cluster may have been promoted since, with its bootstrap section unchanged. */
     private static boolean wasPrimary(Postgres postgres) {
         PostgresView pg = postgres.observe(Duration.ofSeconds(3));
-        return pg.isPrimary()
-                || !pg.standbySignal()
-                        && !postgres.isCopied()
-                        && pg.control().filter(Control::wasPrimary).isPresent();
+        if (pg.isPrimary()) {
+            return true;
+        }
+        return !pg.standbySignal()
+                && !postgres.isCopied()
+                && pg.control().filter(Control::wasPrimary).isPresent();
     }
 
     public StatusBoard statusBoard() {
@@ -365,8 +367,9 @@ public final class Agent implements AutoCloseable {
 
     /** Caps a primary's sleep at the time left on its lease, so that the agent wakes in time to stop PostgreSQL. */
     private Duration capSleepAtLease(Duration sleep, Decision decision, Now decided) {
-        boolean writes = lastSeenWritable
-                || decision.action() instanceof Action.Task task && task.kind().makesWritable();
+        boolean becomesWritable =
+                decision.action() instanceof Action.Task task && task.kind().makesWritable();
+        boolean writes = lastSeenWritable || becomesWritable;
         Duration left = lease.left().plusMillis(20);
         return writes && !lease.view().writeRight().isOverAt(decided.monotonicNanos()) && left.compareTo(sleep) < 0
                 ? left
@@ -487,7 +490,8 @@ public final class Agent implements AutoCloseable {
     private void prepareExit() {
         LOG.info("{}", executor.exitStatus().orElseThrow().message());
         NodeView node = readNode(Duration.ofSeconds(3));
-        if (!node.mayBeWritable() || settings.paused() && !node.isBecomingPrimary()) {
+        boolean mayKeepRunning = settings.paused() && !node.isBecomingPrimary();
+        if (!node.mayBeWritable() || mayKeepRunning) {
             ports.guard().disarm(Duration.ofSeconds(1));
             ports.guard().quit(Duration.ofSeconds(2));
         }

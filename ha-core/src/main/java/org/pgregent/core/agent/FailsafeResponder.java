@@ -91,11 +91,10 @@ public final class FailsafeResponder {
         ClusterView cluster = last.get().cluster();
         // An agent started during a DCS outage may know no members, so it accepts any caller. This is safe, because
         // accepting only prevents this node from becoming primary.
-        boolean known = cluster.failsafeMap().names(primary)
-                || cluster.member(primary).isPresent()
-                || !cluster.reachable()
-                        && cluster.isBlank()
-                        && cluster.failsafe().isEmpty();
+        boolean knowsNoMembers =
+                !cluster.reachable() && cluster.isBlank() && cluster.failsafe().isEmpty();
+        boolean known =
+                cluster.failsafeMap().names(primary) || cluster.member(primary).isPresent() || knowsNoMembers;
         if (!known || primary.equals(last.get().me())) {
             return refused(Outcome.UNKNOWN_CALLER);
         }
@@ -130,8 +129,8 @@ public final class FailsafeResponder {
                                 .filter(at -> at - a.atNanos() > MAX_STATUS_AGE.toNanos())
                                 .isPresent()
                         && peers.answers().stream()
-                                .anyMatch(p ->
-                                        p.name().equals(a.primary()) && (p.down() || p.reachable() && !p.writable())));
+                                .anyMatch(p -> p.name().equals(a.primary())
+                                        && (p.down() || (p.reachable() && !p.writable()))));
     }
 
     /**
@@ -151,7 +150,8 @@ public final class FailsafeResponder {
     void updateState(ClusterView cluster, NodeView node, Settings settings, boolean hasLeaderKey) {
         synchronized (this) {
             last = Optional.of(new Observed(cluster, node.name(), settings));
-            leads = node.mayBeWritable() || cluster.reachable() && hasLeaderKey;
+            boolean isConfirmedLeader = cluster.reachable() && hasLeaderKey;
+            leads = node.mayBeWritable() || isConfirmedLeader;
         }
         if (diskLock.tryLock()) {
             try {

@@ -61,8 +61,9 @@ final class MembershipRecord {
                 && id.isPresent()
                 && id.equals(cluster.systemId())
                 && !(node.membership().copied() && duplicateNameLeads);
-        if (!isMember
-                || id.equals(node.membership().here()) && !node.membership().copied()) {
+        boolean alreadyRecorded =
+                id.equals(node.membership().here()) && !node.membership().copied();
+        if (!isMember || alreadyRecorded) {
             return;
         }
         try {

@@ -47,15 +47,17 @@ public final class MemberFields {
         fields.put("conn_url", now.connUrl());
         fields.put("api_url", now.apiUrl());
         fields.put("state", state);
-        boolean promoted = !pg.isPrimary() && leadsAs.equals(Optional.of(Role.PRIMARY))
-                || pg.isReplica() && node.promotionRequested();
+        boolean willBePrimary = !pg.isPrimary() && leadsAs.equals(Optional.of(Role.PRIMARY));
+        boolean isBeingPromoted = pg.isReplica() && node.promotionRequested();
+        boolean promoted = willBePrimary || isBeingPromoted;
         boolean standbyLeader = pg.isReplica() && leadsAs.equals(Optional.of(Role.STANDBY_LEADER));
         fields.put(
                 "role",
                 promoted ? MemberView.PROMOTED : (standbyLeader ? Role.STANDBY_LEADER : role(node)).patroniName());
         fields.put("version", ClusterLayout.CONTRACT_VERSION);
         now.proxyUrl().ifPresent(url -> fields.put("proxy_url", url));
-        if (standbyLeader || pg.isPrimary() && !checkpointed(pg)) {
+        boolean awaitsCheckpoint = pg.isPrimary() && !checkpointed(pg);
+        if (standbyLeader || awaitsCheckpoint) {
             fields.put("checkpoint_after_promote", false);
         }
         Map<String, Object> tags = published(node.tags());
@@ -209,7 +211,8 @@ public final class MemberFields {
         // An unresponsive server may accept writes until pg_control shows a clean shutdown. Publish it as primary,
         // because other members rely on the member key when they get no answer.
         boolean shutDown = pg.control().map(c -> c.cleanlyShutDown()).orElse(false);
-        if (pg.isPrimary() || pg.mayBeWritable() && !shutDown) {
+        boolean mayAcceptWrites = pg.mayBeWritable() && !shutDown;
+        if (pg.isPrimary() || mayAcceptWrites) {
             return Role.PRIMARY;
         }
         return pg.isReplica() || pg.standbySignal() ? Role.REPLICA : Role.DEMOTED;
@@ -224,10 +227,14 @@ public final class MemberFields {
         tags.all().forEach((name, value) -> {
             boolean known = java.util.Set.of("clonefrom", "nofailover", "noloadbalance", "nosync", "nostream")
                     .contains(name);
+            boolean accompaniesFailoverPriority =
+                    name.equals("nofailover") && tags.all().containsKey("failover_priority");
+            boolean accompaniesSyncPriority =
+                    name.equals("nosync") && tags.all().containsKey("sync_priority");
             boolean shown = !known
                     || org.pgregent.core.model.Conversions.bool(value).orElse(false)
-                    || name.equals("nofailover") && tags.all().containsKey("failover_priority")
-                    || name.equals("nosync") && tags.all().containsKey("sync_priority");
+                    || accompaniesFailoverPriority
+                    || accompaniesSyncPriority;
             if (shown) {
                 published.put(name, value);
             }

@@ -94,7 +94,7 @@ public record DcsMemory(
                 cluster.leader().map(LeaderView::name).or(() -> lastLeader),
                 cluster.status().isEmpty()
                         && !cluster.isBlank()
-                        && (ledWithoutStatus && !lostData || cluster.leader().isPresent()),
+                        && ((ledWithoutStatus && !lostData) || cluster.leader().isPresent()),
                 idleClaim(s),
                 seenWithData(s),
                 highestTimeline(s));
@@ -144,8 +144,8 @@ public record DcsMemory(
         // The first node of a standby cluster is bootstrapped by cloning the source.
         boolean bootstrapping = s.cluster().members().stream()
                 .anyMatch(m -> m.isInitializing()
-                        || s.inStandbyCluster() && m.state().equals("creating replica")
-                        || m.reportsPrimary() && !m.reportsDown());
+                        || (s.inStandbyCluster() && m.state().equals("creating replica"))
+                        || (m.reportsPrimary() && !m.reportsDown()));
         if (claim.isEmpty() || bootstrapping || claim.equals(s.node().claim())) {
             return Optional.empty();
         }

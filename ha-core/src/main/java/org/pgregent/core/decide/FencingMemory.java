@@ -15,8 +15,9 @@ public record FencingMemory(boolean mustStop, boolean outageStopped, Optional<Lo
 
     FencingMemory updated(Situation s) {
         // PostgreSQL may still respond as a primary for a moment after the decision to stop it.
-        boolean outageOver = s.postgres().isPrimary() && !mustStop
-                || s.cluster().reachable() && !s.postgres().isStopped();
+        boolean staysPrimary = s.postgres().isPrimary() && !mustStop;
+        boolean runsWithDcs = s.cluster().reachable() && !s.postgres().isStopped();
+        boolean outageOver = staysPrimary || runsWithDcs;
         return new FencingMemory(
                 mustStop && s.node().mayBeWritable(),
                 outageStopped && !outageOver,

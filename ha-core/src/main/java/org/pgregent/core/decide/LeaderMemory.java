@@ -58,19 +58,20 @@ public record LeaderMemory(
         // If PostgreSQL is down or starting, primary_start_timeout keeps running during a DCS outage; otherwise an
         // unreliable DCS would reset it for ever. For a running primary it is reset, because without the DCS the agent
         // cannot see whether the standbys still receive WAL.
-        boolean leads = s.iLead()
-                || !s.cluster().reachable()
-                        && brokenSince.isPresent()
-                        && !s.postgres().runsAsPrimary();
+        boolean staysBrokenWithoutDcs = !s.cluster().reachable()
+                && brokenSince.isPresent()
+                && !s.postgres().runsAsPrimary();
+        boolean leads = s.iLead() || staysBrokenWithoutDcs;
         Optional<Lsn> waitingAt = s.postgres()
                 .wal()
                 .written()
                 .filter(any -> s.postgres().wal().disk().writersWait());
         // A primary whose disk hangs still answers queries. One whose disk is slow flushes some WAL now and then.
         boolean stuck = waitingAt.isPresent() && waitingAt.equals(stuckAt);
-        boolean broken = leads && (stuck || s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader());
-        boolean unresponsive =
-                stuck || s.postgres().role().isEmpty() && !s.postgres().isStopped();
+        boolean broken = leads && (stuck || (s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader()));
+        boolean runsWithUnknownRole =
+                s.postgres().role().isEmpty() && !s.postgres().isStopped();
+        boolean unresponsive = stuck || runsWithUnknownRole;
         return new LeaderMemory(
                 !s.cluster().reachable() ? lease : s.iLead() ? s.lease().id() : Optional.empty(),
                 everLed || s.iLead(),

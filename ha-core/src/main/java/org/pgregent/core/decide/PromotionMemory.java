@@ -27,7 +27,8 @@ public record PromotionMemory(
     public record Check(Optional<WalEnd> walEnd, boolean secondAttempt) {}
 
     PromotionMemory updated(Situation s) {
-        if (s.cluster().reachable() && !s.iLead() || s.isInLeadersRole()) {
+        boolean lacksLeaderKey = s.cluster().reachable() && !s.iLead();
+        if (lacksLeaderKey || s.isInLeadersRole()) {
             return NONE;
         }
         boolean justAllowed = s.justFinished()

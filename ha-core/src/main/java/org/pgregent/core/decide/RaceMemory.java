@@ -38,6 +38,8 @@ public record RaceMemory(
 
     RaceMemory updated(Situation s) {
         Optional<String> requestVersion = s.request().map(Versioned::version);
+        boolean staysElected = elected && !s.anotherLeads();
+        boolean isActiveLeader = s.iLead() && s.isInLeadersRole();
         return new RaceMemory(
                 // Stop staying out of elections as soon as another node has become leader.
                 noRaceUntil.filter(until -> !s.anotherLeads()),
@@ -50,7 +52,7 @@ public record RaceMemory(
                                 .map(at -> new Received(at, s.now().monotonicNanos()))
                         : received,
                 followed.or(() -> followedAtFirst(s)),
-                elected && !s.anotherLeads() || s.iLead() && s.isInLeadersRole(),
+                staysElected || isActiveLeader,
                 asked(s));
     }
 

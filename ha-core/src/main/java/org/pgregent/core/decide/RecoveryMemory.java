@@ -48,8 +48,8 @@ public record RecoveryMemory(
         boolean promoted = standbySignal && !s.postgres().standbySignal();
         RecoveryMemory next = new RecoveryMemory(
                 comparing.filter(leader -> !promoted),
-                verdict.filter(v -> !replayedMore && !promoted || v.divergence() != Divergence.NONE)
-                        .filter(v -> !keepsCommits() || !s.postgres().isStreaming() && s.hasData() && !promoted),
+                verdict.filter(v -> (!replayedMore && !promoted) || v.divergence() != Divergence.NONE)
+                        .filter(v -> !keepsCommits() || (!s.postgres().isStreaming() && s.hasData() && !promoted)),
                 s.postgres().standbySignal());
         return s.justFinished().map(task -> next.after(task, s)).orElse(next);
     }

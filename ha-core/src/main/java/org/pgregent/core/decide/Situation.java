@@ -104,7 +104,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     public WriteRight writeRight() {
         boolean leaseCounts = !lease().lost() && (cluster.reachable() || iLedBeforeTheOutage());
         WriteRight byLease = leaseCounts ? lease().writeRight() : WriteRight.NONE;
-        boolean keyIsMissing = nobodyLeads() || holdsKeyOnFormerLease() && !hasData();
+        boolean holdsOldKeyWithoutData = holdsKeyOnFormerLease() && !hasData();
+        boolean keyIsMissing = nobodyLeads() || holdsOldKeyWithoutData;
         if (keyIsMissing && node.guard().isArmed() && node.guard().endsBefore(byLease)) {
             // Until the leader key is attached to this lease, the guard's deadline is not extended.
             byLease = node.guard().writeRight(times());
@@ -138,7 +139,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         if (memory.leader().everLed() || lease().lost()) {
             return WriteRight.NONE;
         }
-        if (node.guard().isArmed() || guardChecked && !cluster.reachable()) {
+        boolean checkedWithoutDcs = guardChecked && !cluster.reachable();
+        if (node.guard().isArmed() || checkedWithoutDcs) {
             return node.guard().writeRight(times());
         }
         return new WriteRight(
@@ -279,7 +281,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     public boolean isPublishedAsPrimary() {
         return cluster.member(me())
-                .filter(m -> m.mayBecomePrimary() || m.reportsPrimary() && !m.reportsDown())
+                .filter(m -> m.mayBecomePrimary() || (m.reportsPrimary() && !m.reportsDown()))
                 .isPresent();
     }
 
@@ -321,12 +323,9 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
 
     /** Whether the agent may rewind or replace this node's data if it has diverged. */
     public boolean canRepairDivergence() {
-        return settings.usePgRewind()
-                        && postgres()
-                                .control()
-                                .map(PostgresView.Control::rewindable)
-                                .orElse(true)
-                || settings.removeDataOnDivergence();
+        boolean canRewind = settings.usePgRewind()
+                && postgres().control().map(PostgresView.Control::rewindable).orElse(true);
+        return canRewind || settings.removeDataOnDivergence();
     }
 
     /**
@@ -471,11 +470,18 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         if (!paused() || postgres().isPrimary() || !needsGuard()) {
             return false;
         }
-        boolean becoming = node.promotionRequested() && !postgres().isStopped()
+        boolean promotionPending = node.promotionRequested() && !postgres().isStopped();
+        boolean becoming = promotionPending
                 || node.runningTask().map(t -> t.kind().makesWritable()).orElse(false);
         // The guard stays active during a promotion even if the DCS is unreachable, because then only the guard could
         // stop the new primary.
-        return becoming || iLead() && (leadsByRequest() || isInPhase(Phase.TAKE_BACK));
+        if (becoming) {
+            return true;
+        }
+        if (!iLead()) {
+            return false;
+        }
+        return leadsByRequest() || isInPhase(Phase.TAKE_BACK);
     }
 
     /** Returns the state in which this node stays out of leader elections for one ttl, so that another node can win. */
@@ -524,7 +530,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
      * Every release passes here. Another node may be promoted at once, so PostgreSQL must be unable to accept writes.
      */
     private Optional<Decision> release(Action action, boolean shutDown, String because, Memory next) {
-        boolean writable = node.isBecomingPrimary() || !shutDown && !systemIdMismatch() && node.mayBeWritable();
+        boolean ownDataMayBeWritable = !shutDown && !systemIdMismatch() && node.mayBeWritable();
+        boolean writable = node.isBecomingPrimary() || ownDataMayBeWritable;
         if (!writable) {
             return then(action, because, next.with(next.race().elected(false)));
         }
@@ -601,12 +608,13 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     private Optional<Decision> decide(Action action, String because, Memory next, Duration atMost) {
         // justRenewed gives the other rules priority over the next lease renewal. Keep it set if they had no chance to
         // act in this cycle, because it only queried or awaited the members, or could not reach the DCS.
+        boolean awaitsMembers = action instanceof Action.Wait && node.peers().pending();
         boolean rulesCouldNotAct = !cluster.reachable()
                 || action instanceof Action.ProbeMembers
                 || action instanceof Action.SendFailsafeRequests
-                || action instanceof Action.Wait && node.peers().pending();
-        boolean justRenewed = action instanceof Action.KeepLeadership
-                || rulesCouldNotAct && next.leader().justRenewed();
+                || awaitsMembers;
+        boolean earlierRenewalCounts = rulesCouldNotAct && next.leader().justRenewed();
+        boolean justRenewed = action instanceof Action.KeepLeadership || earlierRenewalCounts;
         Memory last = next.leader().justRenewed() == justRenewed
                 ? next
                 : next.with(next.leader().justRenewed(justRenewed));

@@ -63,8 +63,9 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
             }
             boolean copyIsSafe = safe.containsKey(name)
                     && !safe.get(name).isAfter(slot.position().orElse(Lsn.ZERO));
-            if (copyIsSafe
-                    || wanted.failover().contains(name) && slot.isSynced() && !slot.temporary() && !slot.lost()) {
+            boolean isUsableSyncedSlot =
+                    wanted.failover().contains(name) && slot.isSynced() && !slot.temporary() && !slot.lost();
+            if (copyIsSafe || isUsableSyncedSlot) {
                 usable.add(name);
             }
         }
@@ -76,7 +77,7 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
                 && !(s.isRecent(Optional.of(s.memory().generation().sinceNanos()), CREATION_TIME) ? absent : missing)
                         .isEmpty()
                 && s.memory().failure(TaskKind.FETCH_SLOTS).isEmpty();
-        return new SlotMemory(safe, usable, missing, awaited || !missing.isEmpty() && mayStayAsynchronous(s));
+        return new SlotMemory(safe, usable, missing, awaited || (!missing.isEmpty() && mayStayAsynchronous(s)));
     }
 
     /** Whether the primary's physical slot for this standby, or for the top of its cascade, protects the given slot. */

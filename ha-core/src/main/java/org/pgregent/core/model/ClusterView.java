@@ -97,9 +97,8 @@ public record ClusterView(
                 .map(MemberView::savedFloors)
                 .reduce(saved.floors(), Floors::plus);
         boolean lower = isBehind(known);
-        boolean trusted = !lower
-                || node.postgres().isPrimary()
-                || isLeader(node.name()) && activeSync().equals(Optional.of(SyncView.alone(node.name())));
+        boolean leadsAlone = isLeader(node.name()) && activeSync().equals(Optional.of(SyncView.alone(node.name())));
+        boolean trusted = !lower || node.postgres().isPrimary() || leadsAlone;
         return new ClusterView(
                 reachable,
                 readNanos,
@@ -355,7 +354,7 @@ public record ClusterView(
     public Optional<Generation> generation() {
         return change().generation()
                 .filter(last -> change().stage() == GenerationKey.Stage.COMMITTED
-                        || !isStandbyCluster()
-                                && systemId().map(last.system()::equals).orElse(true));
+                        || (!isStandbyCluster()
+                                && systemId().map(last.system()::equals).orElse(true)));
     }
 }

@@ -38,11 +38,9 @@ public final class DynamicPatch {
     }
 
     private static boolean isSame(@Nullable Object old, Object value) {
-        return Objects.equals(old, value)
-                || old != null
-                        && isPlain(old)
-                        && isPlain(value)
-                        && old.toString().equals(value.toString());
+        boolean hasSameText =
+                old != null && isPlain(old) && isPlain(value) && old.toString().equals(value.toString());
+        return Objects.equals(old, value) || hasSameText;
     }
 
     /** Whether the value may be compared as a string. Booleans, lists and maps may not: true is not "true". */

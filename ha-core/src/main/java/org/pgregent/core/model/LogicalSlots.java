@@ -77,9 +77,11 @@ public record LogicalSlots(SortedMap<String, Logical> copied, SortedSet<String> 
      * stays on while the standby has a synchronized slot, because only PostgreSQL can drop such a slot.
      */
     boolean areSynchronizedTo(ClusterView cluster, NodeView node) {
-        return node.postgres().isReplica() && node.postgres().slots().stream().anyMatch(Slot::isSynced)
-                || !failover.isEmpty()
-                        && areKeptBy(cluster, node.name(), node.tags())
-                        && cluster.cascadeAbove(node.name(), node.tags()).isEmpty();
+        if (node.postgres().isReplica() && node.postgres().slots().stream().anyMatch(Slot::isSynced)) {
+            return true;
+        }
+        return !failover.isEmpty()
+                && areKeptBy(cluster, node.name(), node.tags())
+                && cluster.cascadeAbove(node.name(), node.tags()).isEmpty();
     }
 }

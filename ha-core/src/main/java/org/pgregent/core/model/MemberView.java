@@ -190,9 +190,8 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
      * visible.
      */
     MemberView seenIn(Generation current) {
-        if (!hasData()
-                || generation().filter(own -> own.id() < current.id()).isEmpty()
-                || reportsPrimary() && !reportsDown()) {
+        boolean isRunningPrimary = reportsPrimary() && !reportsDown();
+        if (!hasData() || generation().filter(own -> own.id() < current.id()).isEmpty() || isRunningPrimary) {
             return this;
         }
         Map<String, Object> rest = new LinkedHashMap<>(fields);

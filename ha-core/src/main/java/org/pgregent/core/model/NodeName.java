@@ -28,7 +28,9 @@ public record NodeName(String value) implements Comparable<NodeName> {
     public String slotName() {
         StringBuilder slot = new StringBuilder();
         for (char c : value.toLowerCase(java.util.Locale.ROOT).toCharArray()) {
-            if (c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '_') {
+            boolean isLetter = c >= 'a' && c <= 'z';
+            boolean isDigit = c >= '0' && c <= '9';
+            if (isLetter || isDigit || c == '_') {
                 slot.append(c);
             } else if (c == '-' || c == '.') {
                 slot.append('_');

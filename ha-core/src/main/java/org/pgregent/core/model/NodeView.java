@@ -72,8 +72,9 @@ public record NodeView(
 
     /** Whether PostgreSQL is being promoted or started as a primary. */
     public boolean isBecomingPrimary() {
+        boolean promotionPending = promotionRequested && !postgres.isStopped();
         return !postgres.isPrimary()
-                && (promotionRequested && !postgres.isStopped()
+                && (promotionPending
                         || runningTask()
                                 .filter(task -> task.kind().makesWritable())
                                 .isPresent());

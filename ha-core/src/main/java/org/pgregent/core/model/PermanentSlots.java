@@ -91,8 +91,8 @@ public record PermanentSlots(
             Map<?, ?> given = value instanceof Map<?, ?> map ? map : Map.of();
             String type = text(given, "type", inferType(given));
             String cluster = text(given, "cluster_type", clusterType);
-            if (!noOptions && !(value instanceof Map)
-                    || !type.equals("physical") && !(type.equals("logical") && type.equals(inferType(given)))
+            if ((!noOptions && !(value instanceof Map))
+                    || (!type.equals("physical") && !(type.equals("logical") && type.equals(inferType(given))))
                     || !Set.of("primary", "standby").contains(cluster)) {
                 untouched.add(name);
                 warnings.add(("Bad value for slot '%s' in %s: %s; it is not created. Write %s: {type: physical},"

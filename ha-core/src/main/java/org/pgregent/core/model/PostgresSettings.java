@@ -95,7 +95,8 @@ public record PostgresSettings(
                 replication.standbyCluster().filter(given -> given.source().equals(source));
         List<String> methods =
                 standby.map(given -> ReplicaMethod.names(given.section())).orElse(List.of());
-        return standby.isEmpty() || methods.isEmpty() && source.isEmpty() ? this : withReplicaMethods(methods);
+        boolean hasNoMethodOrSource = methods.isEmpty() && source.isEmpty();
+        return standby.isEmpty() || hasNoMethodOrSource ? this : withReplicaMethods(methods);
     }
 
     /** Replaces create_replica_methods. An empty list stands for pg_basebackup alone. */

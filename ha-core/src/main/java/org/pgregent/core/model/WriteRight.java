@@ -39,6 +39,9 @@ public record WriteRight(Source source, long untilNanos, SafeTimes times) {
 
     /** Returns whichever permission lasts longer, because PostgreSQL may accept writes as long as either is valid. */
     public WriteRight or(WriteRight other) {
-        return !exists() || other.exists() && other.stopAtNanos() - stopAtNanos() > 0 ? other : this;
+        if (!exists()) {
+            return other;
+        }
+        return other.exists() && other.stopAtNanos() - stopAtNanos() > 0 ? other : this;
     }
 }

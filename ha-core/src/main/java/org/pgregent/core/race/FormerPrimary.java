@@ -51,7 +51,7 @@ public final class FormerPrimary {
                 .filter(name -> {
                     boolean led = s.memory().dcs().lastLeader().equals(Optional.of(name));
                     Duration valid = led || leaderlessFor(s).compareTo(ttl) > 0 ? ttl : ABSENT_INTERVAL.multipliedBy(2);
-                    return s.nobodyLeads() && (streamsFrom(s, name) || s.paused())
+                    return (s.nobodyLeads() && (streamsFrom(s, name) || s.paused()))
                             || asked(s, name, valid)
                                     .filter(RaceMemory.Asked::silent)
                                     .isEmpty();
@@ -112,7 +112,7 @@ public final class FormerPrimary {
         return others.stream()
                 .filter(m -> !responded.contains(m.name()))
                 .filter(m ->
-                        m.reportsPrimary() && !m.reportsDown() && !isStoppingPatroni(m) || mayHaveBeenPromoted(s, m))
+                        (m.reportsPrimary() && !m.reportsDown() && !isStoppingPatroni(m)) || mayHaveBeenPromoted(s, m))
                 .findFirst()
                 .map(m -> ("delaying the election: %s was primary or last leader and does not respond;"
                                 + " waiting for its lease to expire")

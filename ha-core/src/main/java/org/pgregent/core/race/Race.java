@@ -50,7 +50,8 @@ public final class Race {
         List<NodeName> nodes = nodesToQuery(s);
         Set<NodeName> responded =
                 s.node().peers().answers().stream().map(PeerAnswer::name).collect(Collectors.toSet());
-        if (nodes.isEmpty() || s.node().peers().areFresh(since, s.now()) && responded.containsAll(nodes)) {
+        boolean allResponded = s.node().peers().areFresh(since, s.now()) && responded.containsAll(nodes);
+        if (nodes.isEmpty() || allResponded) {
             return Optional.empty();
         }
         // The answers to a query from before that time would not count, so there is no point in waiting for them.
@@ -90,7 +91,7 @@ public final class Race {
                 && s.sync()
                         .map(sync -> sync.isVoter(peer.name())
                                 && !peer.abstains()
-                                && (!sync.isLeader(s.me()) || s.nobodyLeads() && Votes.isQuorumReachable(s, sync)))
+                                && (!sync.isLeader(s.me()) || (s.nobodyLeads() && Votes.isQuorumReachable(s, sync))))
                         .orElse(true);
     }
 

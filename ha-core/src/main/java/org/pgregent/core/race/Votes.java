@@ -69,7 +69,10 @@ final class Votes {
         boolean unrecorded = s.walEnd()
                 .flatMap(mine -> s.cluster().highestReservedTimeline().filter(last -> last.isBefore(mine.timeline())))
                 .isPresent();
-        return s.syncAdmits(s.me()) || !unrecorded && s.conflictingSwitchPoint().isEmpty();
+        if (s.syncAdmits(s.me())) {
+            return true;
+        }
+        return !unrecorded && s.conflictingSwitchPoint().isEmpty();
     }
 
     /**

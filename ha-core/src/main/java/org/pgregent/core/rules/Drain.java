@@ -79,7 +79,8 @@ final class Drain {
         // If strict mode has refused all clients since the previous drain, another one would only extend their pause.
         boolean stillDrained =
                 s.cluster().drain().isPresent() && s.postgres().sync().clientsHeld();
-        boolean needed = s.memory().drain().startedNanos().isPresent() || hasClients && !stillDrained;
+        boolean hasClientsToDrain = hasClients && !stillDrained;
+        boolean needed = s.memory().drain().startedNanos().isPresent() || hasClientsToDrain;
         return needed
                 && s.iLead()
                 && s.postgres().runsAsPrimary()
@@ -88,9 +89,9 @@ final class Drain {
 
     /** A primary that hangs or rejects the agent counts only if it has listed a cooperating session before. */
     private static boolean listingFailed(Situation s) {
+        boolean isAccessiblePrimary = s.postgres().isPrimary() && !s.postgres().rejectsAgent();
         return s.node().clients().sessions().isEmpty()
-                && (s.memory().drain().sessionsCooperated()
-                        || s.postgres().isPrimary() && !s.postgres().rejectsAgent());
+                && (s.memory().drain().sessionsCooperated() || isAccessiblePrimary);
     }
 
     /** Which sessions belong to a pooler is unknown here, so every transaction that outlasted the drain is named. */
@@ -116,10 +117,10 @@ final class Drain {
                 .clients()
                 .knownSessions()
                 .filter(session -> session.cooperates()
-                        || !poolers.isEmpty()
+                        || (!poolers.isEmpty()
                                 && session.transactionAge()
                                         .filter(age -> age.multipliedBy(2).compareTo(waited) > 0)
-                                        .isPresent())
+                                        .isPresent()))
                 .limit(SESSIONS_NAMED)
                 .map(Session::description);
         return Stream.concat(sessions, poolers.stream().map(name -> "a pooler of " + name + " has not paused"))
@@ -140,9 +141,10 @@ final class Drain {
 
     /** Deletes the key as soon as the leader accepts clients and no longer intends to stop. */
     static Optional<Decision> finish(Situation s) {
+        boolean primaryRejectsAgent =
+                s.postgres().rejectsAgent() && s.postgres().runsAsPrimary();
         boolean serves = s.iLead()
-                && (s.isInLeadersRole()
-                        || s.postgres().rejectsAgent() && s.postgres().runsAsPrimary())
+                && (s.isInLeadersRole() || primaryRejectsAgent)
                 && !s.postgres().sync().clientsHeld()
                 && s.memory().drain().startedNanos().isEmpty();
         return s.cluster()
@@ -154,9 +156,10 @@ final class Drain {
     /** Delays the agent's exit until its poolers lead to the next primary, because no other agent may reach them. */
     static Optional<Decision> awaitResume(Situation s) {
         // A long election may be waiting for this node, whose agent can be started again only after it has exited.
-        boolean mayGetPrimary = s.anotherLeads()
-                || s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning())
+        boolean electionMaySucceed =
+                s.cluster().members().stream().anyMatch(m -> !m.name().equals(s.me()) && m.isRunning())
                         && s.isRecent(s.memory().dcs().leaderlessSince(), ELECTION_TIME);
+        boolean mayGetPrimary = s.anotherLeads() || electionMaySucceed;
         return s.node()
                 .clients()
                 .poolers()

@@ -21,12 +21,9 @@ final class ElectionRecheck {
         if (!s.memory().race().elected()) {
             return s.releaseKey("released the leader key: it names this standby, but this agent has not acquired it");
         }
-        boolean named = s.isFailoverCandidate()
-                || s.isRequestedCandidate()
-                        && s.memory()
-                                .race()
-                                .acquiredForRequest()
-                                .equals(s.dueRequest().map(Versioned::version));
+        boolean acquiredForThisRequest = s.isRequestedCandidate()
+                && s.memory().race().acquiredForRequest().equals(s.dueRequest().map(Versioned::version));
+        boolean named = s.isFailoverCandidate() || acquiredForThisRequest;
         Optional<Lsn> position = promotionCheck(s).walEnd().map(WalEnd::position);
         return named && !s.isFailoverCandidate() && !RequestedElection.hasAllWal(s, position)
                 ? releaseLeaderKey(s, RequestedElection.describeMissingWal(s))

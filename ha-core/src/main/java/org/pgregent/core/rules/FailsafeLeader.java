@@ -54,7 +54,7 @@ final class FailsafeLeader {
                 wanted.equals(s.cluster().failsafeMap()) && key.triedNanos().isEmpty() && (key.settled() || s.paused());
         // Create /failsafe only when it can list all /sync members: an unlisted member cannot be promoted.
         boolean lacksVoter = version.isEmpty()
-                && (s.sync().isPresent() && !s.memory().sync().isSettled(s)
+                && ((s.sync().isPresent() && !s.memory().sync().isSettled(s))
                         || !StandbyNames.setOf(wanted.apiUrls().keySet().stream())
                                 .containsAll(membersOfSync(s)));
         return upToDate || lacksVoter || !wanted.names(s.me())
@@ -107,7 +107,7 @@ final class FailsafeLeader {
         // while a delayed write could still add one of them to /sync.
         boolean keepAll = dcsJustRecovered
                 || !s.isInLeadersRole()
-                || s.sync().isPresent() && !s.memory().sync().isSettled(s);
+                || (s.sync().isPresent() && !s.memory().sync().isSettled(s));
         Set<String> inSync = membersOfSync(s);
         urls.keySet().removeIf(name -> !keepAll && !inSync.contains(name));
         s.cluster().members().forEach(m -> m.apiUrl()

@@ -112,13 +112,14 @@ final class Fencing {
                         .runningTask()
                         .map(task -> task.kind().makesWritable())
                         .orElse(false);
+        boolean stoppedAndIdle = s.postgres().isStopped() && !s.busy();
         if (!s.paused()
                 || !becoming
                 || !s.cluster().reachable()
                 || s.cluster().systemId().isEmpty()
                 || s.iLead()
                 || s.postgres().isPrimary()
-                || s.postgres().isStopped() && !s.busy()
+                || stoppedAndIdle
                 || s.node().isRunning(TaskKind.STOP)) {
             return Optional.empty();
         }

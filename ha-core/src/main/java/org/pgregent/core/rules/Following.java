@@ -30,10 +30,10 @@ final class Following {
         // Wait one loop_wait for an election before following the source, where only one node can use the slot.
         boolean toSource = s.inStandbyCluster()
                 && (s.iLead()
-                        || !s.paused()
+                        || (!s.paused()
                                 && FormerPrimary.leaderlessFor(s)
                                                 .compareTo(s.settings().loopWait())
-                                        > 0);
+                                        > 0));
         return standby && (s.anotherLeads() || toSource) ? follow(s, s.wantedUpstream()) : Optional.empty();
     }
 
@@ -149,8 +149,8 @@ final class Following {
         }
         // A leader that was restored together with the DCS may be behind this standby on the same timeline.
         if (s.paused()
-                || isOnLeadersTimeline(s, s.postgres().wal().timeline())
-                        && !s.cluster().outdated()) {
+                || (isOnLeadersTimeline(s, s.postgres().wal().timeline())
+                        && !s.cluster().outdated())) {
             return Optional.empty();
         }
         return verdict.isPresent() ? restartOnce(s, verdict.get()) : compareTimelines(s);
@@ -158,9 +158,9 @@ final class Following {
 
     static Optional<Decision> queryAbsentMembers(Situation s) {
         List<NodeName> due = FormerPrimary.toQueryInAdvance(s);
+        boolean leadsAsPrimary = s.iLead() && s.postgres().isPrimary();
         return due.isEmpty()
-                        || !(s.postgres().isReplica()
-                                || s.iLead() && s.postgres().isPrimary())
+                        || !(s.postgres().isReplica() || leadsAsPrimary)
                         || s.node().peers().pending()
                 ? Optional.empty()
                 : s.then(new Action.ProbeMembers(due), Housekeeping.describe(s));
@@ -173,7 +173,7 @@ final class Following {
     }
 
     private static boolean canCompare(Situation s) {
-        return s.leaderIsUp() || s.followsSource() && s.source().isPresent();
+        return s.leaderIsUp() || (s.followsSource() && s.source().isPresent());
     }
 
     /** If an operator paused replay, say to rescue a dropped table, the agent must not restart the standby. */

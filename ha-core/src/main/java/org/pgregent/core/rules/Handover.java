@@ -45,8 +45,9 @@ final class Handover {
 
     static Optional<Decision> requested(Situation s) {
         Optional<Versioned<FailoverRequest>> pending = s.request();
-        boolean primary = s.isInLeadersRole()
-                || s.postgres().rejectsAgent() && s.postgres().runsAsPrimary();
+        boolean primaryRejectsAgent =
+                s.postgres().rejectsAgent() && s.postgres().runsAsPrimary();
+        boolean primary = s.isInLeadersRole() || primaryRejectsAgent;
         if (!primary || pending.isEmpty()) {
             return Optional.empty();
         }
@@ -270,7 +271,8 @@ final class Handover {
      * so the key can be released even while the postmaster is still sending and archiving WAL.
      */
     static Optional<Decision> afterShutdown(Situation s) {
-        if (!s.isInPhase(Phase.STOP) && !s.isInPhase(Phase.CONFIRM) || !s.iLead()) {
+        boolean isInOtherPhase = !s.isInPhase(Phase.STOP) && !s.isInPhase(Phase.CONFIRM);
+        if (isInOtherPhase || !s.iLead()) {
             return Optional.empty();
         }
         PlannedStop stop = s.plannedStop().orElseThrow();

@@ -26,10 +26,8 @@ final class Housekeeping {
                 .orElse(false);
         // A standby's configuration lacks the synchronous_standby_names that was set for the promotion.
         boolean beingPromoted = s.node().promotionRequested() && s.postgres().standbySignal();
-        return applied
-                        || beingPromoted
-                        || s.postgres().role().isEmpty() && !s.postgres().rejectsAgent()
-                        || s.cluster().config().isEmpty()
+        boolean isUnavailable = s.postgres().role().isEmpty() && !s.postgres().rejectsAgent();
+        return applied || beingPromoted || isUnavailable || s.cluster().config().isEmpty()
                 ? Optional.empty()
                 : s.attemptOrSkip(new Action.ApplyConfiguration(), "the dynamic configuration changed: applying it");
     }
@@ -54,9 +52,11 @@ final class Housekeeping {
                         .standbyCluster()
                         .filter(source -> source.slotName().isEmpty())
                         .isPresent();
-        if (missing.isEmpty() && frozen.isEmpty()
+        boolean nothingToFetch = missing.isEmpty() && frozen.isEmpty();
+        boolean lacksSource = !s.leaderIsUp() && !leadsWithoutSlot;
+        if (nothingToFetch
                 || s.postgres().probe() != Probe.ANSWERED
-                || !s.leaderIsUp() && !leadsWithoutSlot
+                || lacksSource
                 || s.dueRequest().isPresent()
                 || s.backingOff(TaskKind.FETCH_SLOTS)) {
             return Optional.empty();

@@ -68,7 +68,7 @@ final class LeaderKey {
         if (!s.iLead()
                 || !s.lease().outdated()
                 || !s.isInLeadersRole()
-                || s.needsGuard() && !s.guardCovers()
+                || (s.needsGuard() && !s.guardCovers())
                 || s.failsafe().outage().isPresent()
                 || s.dueRequest().isPresent()) {
             return Optional.empty();
@@ -122,7 +122,8 @@ final class LeaderKey {
                 .isPresent();
         // Every HA cycle begins with the renewal, so only a failed one needs an action. With a slow DCS, the next
         // one is always due by now. Only a renewal during a task is logged, as in Patroni.
-        boolean leaseIsCurrent = renewed || s.lease().error().isEmpty() && s.leaseHasTime();
+        boolean leaseIsHealthy = s.lease().error().isEmpty() && s.leaseHasTime();
+        boolean leaseIsCurrent = renewed || leaseIsHealthy;
         if (leaseIsCurrent && guardIsCurrent && status.isEmpty() && history.isEmpty() && !renewedDuringTask) {
             return Optional.empty();
         }
@@ -225,8 +226,9 @@ final class LeaderKey {
         }
         Lsn flushed = state.names().isEmpty() ? end.position() : Lsn.min(state.flushedByStandbys(), end.position());
         // Only at the end of a page can a flush end inside a record, which a node would not have after a crash.
-        boolean endsRecord = flushed.bytes() % WAL_PAGE_MIN != 0
-                || flushed.equals(end.position()) && s.postgres().wal().disk().flushed();
+        boolean flushedToEnd =
+                flushed.equals(end.position()) && s.postgres().wal().disk().flushed();
+        boolean endsRecord = flushed.bytes() % WAL_PAGE_MIN != 0 || flushedToEnd;
         boolean onThisTimeline = s.postgres().history().stream().allMatch(line -> flushed.isAfter(line.switchPoint()));
         return endsRecord && onThisTimeline ? flushed : Lsn.ZERO;
     }

@@ -95,7 +95,7 @@ final class Recovery {
     }
 
     static Optional<Decision> rejoin(Situation s) {
-        boolean hasUpstream = s.anotherLeads() || s.nobodyLeads() && s.source().isPresent();
+        boolean hasUpstream = s.anotherLeads() || (s.nobodyLeads() && s.source().isPresent());
         return s.postgres().isStopped() && s.hasData() && hasUpstream ? startAsStandby(s) : Optional.empty();
     }
 
@@ -120,7 +120,7 @@ final class Recovery {
                             : diverged(s, leader.get(), control))
                     .map(decision -> decision.withRemedy(Remedies.DIVERGED));
         }
-        boolean needsComparison = wasPrimary || verdict.isEmpty() && mayHaveDiverged(s, control);
+        boolean needsComparison = wasPrimary || (verdict.isEmpty() && mayHaveDiverged(s, control));
         // The source of a standby cluster may be down for good, so start without a comparison if none is possible.
         // Crash recovery runs only after such an attempt.
         boolean cannotCompare = s.inStandbyCluster()
@@ -256,8 +256,8 @@ final class Recovery {
     static Optional<Timeline> ownTimeline(Situation s, Control control) {
         return Optional.of(control.latestTimeline())
                 .filter(own -> s.memory().recovery().keepsCommits()
-                        || s.isFailoverCandidate()
-                                && s.memory().failure(TaskKind.START_REPLICA).isPresent());
+                        || (s.isFailoverCandidate()
+                                && s.memory().failure(TaskKind.START_REPLICA).isPresent()));
     }
 
     private static Optional<Decision> diverged(Situation s, Upstream leader, Control control) {
@@ -265,8 +265,9 @@ final class Recovery {
         boolean rewindable = s.settings().usePgRewind() && control.rewindable();
         boolean failedBefore = s.memory().failure(TaskKind.REWIND).isPresent();
         // remove_data_directory_on_diverged_timelines applies both if pg_rewind is impossible and if it has failed.
-        boolean mayRemove = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore)
-                || s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
+        boolean removeForDivergence = s.settings().removeDataOnDivergence() && (!rewindable || failedBefore);
+        boolean removeForFailedRewind = s.settings().removeDataOnRewindFailure() && rewindable && failedBefore;
+        boolean mayRemove = removeForDivergence || removeForFailedRewind;
         if (mayRemove && !s.paused()) {
             return s.attempt(new Action.RemoveData(leader), "reinitializing due to diverged timelines: " + diverged);
         }

@@ -28,10 +28,11 @@ final class Registration {
     static Optional<Decision> registerAgain(Situation s) {
         Optional<Versioned<String>> key = s.cluster().initialize();
         boolean claimed = key.map(k -> k.value().isEmpty()).orElse(false);
+        boolean alreadyRegistered = key.isPresent() && !claimed;
         if (!s.hasData()
                 || !s.nobodyLeads()
                 || s.postgres().systemId().isEmpty()
-                || key.isPresent() && !claimed
+                || alreadyRegistered
                 || Bootstrap.ownsInitializeKey(s)) {
             return Optional.empty();
         }
@@ -95,10 +96,10 @@ final class Registration {
     }
 
     private static boolean wasPrimary(Situation s) {
-        return s.postgres().isPrimary()
-                || s.postgres().isStopped()
-                        && !s.postgres().standbySignal()
-                        && s.postgres().control().map(Control::wasPrimary).orElse(false);
+        boolean isStoppedPrimary = s.postgres().isStopped()
+                && !s.postgres().standbySignal()
+                && s.postgres().control().map(Control::wasPrimary).orElse(false);
+        return s.postgres().isPrimary() || isStoppedPrimary;
     }
 
     private static boolean hasAnotherSystemId(Situation s, SystemId id) {

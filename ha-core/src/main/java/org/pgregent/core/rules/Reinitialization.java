@@ -83,7 +83,7 @@ final class Reinitialization {
         if (!s.node().isRunning(TaskKind.REINITIALIZE)
                 || !s.hasData()
                 || s.anotherLeads()
-                || s.followsSource() && s.source().isPresent()) {
+                || (s.followsSource() && s.source().isPresent())) {
             return Optional.empty();
         }
         String why = s.cluster().reachable() ? "the cluster no longer has a leader" : "the DCS is not accessible";

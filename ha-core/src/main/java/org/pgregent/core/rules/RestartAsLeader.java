@@ -46,7 +46,8 @@ final class RestartAsLeader {
         // PostgreSQL cannot start while pg_control is unreadable, so give up after ttl, not primary_start_timeout.
         boolean unreadable =
                 s.postgres().control().isEmpty() && down.compareTo(s.settings().ttl()) > 0;
-        boolean timedOut = limit.isZero() && !s.repairsAsStandbyLeader() || down.compareTo(limit) > 0 || unreadable;
+        boolean failsOverAtOnce = limit.isZero() && !s.repairsAsStandbyLeader();
+        boolean timedOut = failsOverAtOnce || down.compareTo(limit) > 0 || unreadable;
         if (!timedOut && !s.inStandbyCluster() && lastTaskFailed(s, TaskKind.PROMOTE) && mayBePromotedOnceMore(s)) {
             return retryPromotion(s);
         }
@@ -58,7 +59,7 @@ final class RestartAsLeader {
                 .filter(kind -> kind != TaskKind.PROMOTE || !wasPrimary(s))
                 .findFirst();
         // In a standby cluster, a former primary is down because it was demoted, which is no reason for a failover.
-        if (failed.isEmpty() && (!timedOut || s.inStandbyCluster() && wasPrimary(s) && !Following.hasDiverged(s))) {
+        if (failed.isEmpty() && (!timedOut || (s.inStandbyCluster() && wasPrimary(s) && !Following.hasDiverged(s)))) {
             return startAgain(s);
         }
         Supplier<Optional<Decision>> release = () -> s.releaseKey(

@@ -153,8 +153,8 @@ final class Restarts {
     }
 
     private static Optional<Decision> begin(Situation s, Restarting restart) {
-        boolean beingPromoted = s.iLead() && s.postgres().isReplica() && !s.isInLeadersRole()
-                || s.node().promotionRequested();
+        boolean awaitsPromotion = s.iLead() && s.postgres().isReplica() && !s.isInLeadersRole();
+        boolean beingPromoted = awaitsPromotion || s.node().promotionRequested();
         if ((beingPromoted || isNeededInElection(s)) && !s.paused()) {
             return Optional.empty();
         }

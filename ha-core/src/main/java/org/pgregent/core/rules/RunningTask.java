@@ -106,7 +106,7 @@ final class RunningTask {
     private static boolean isOverdue(Situation s, TaskView task) {
         boolean hangs =
                 s.iLead() && s.postgres().role().isEmpty() && task.kind().keepsPostgresRunning();
-        return (hangs || s.isInPhase(Phase.CHECKPOINT) && s.requestedPurpose() == Purpose.FAILOVER)
+        return (hangs || (s.isInPhase(Phase.CHECKPOINT) && s.requestedPurpose() == Purpose.FAILOVER))
                 && s.now().since(task.startedNanos()).compareTo(s.settings().ttl()) > 0;
     }
 

@@ -165,7 +165,8 @@ final class Shutdown {
                 .map(Control::wasPrimary)
                 .orElse(s.plannedStop().isPresent() || s.postgres().dataDir() == DataDir.INACCESSIBLE);
         boolean waiting = s.isInPhase(Phase.CONFIRM);
-        if (!wasPrimary || candidates.isEmpty() && !waiting) {
+        boolean hasNobodyToWaitFor = candidates.isEmpty() && !waiting;
+        if (!wasPrimary || hasNobodyToWaitFor) {
             return Optional.empty();
         }
         Optional<Control> control = Successor.cleanShutdown(s);

@@ -171,10 +171,11 @@ final class SlotPlanner {
         boolean isAbandoned = servesConsumers(s)
                 ? cascadingStandby(s, slot.name()).isPresent()
                 : s.anotherLeads() && !isSlotOfOwnStandby(s, slot.name());
+        boolean holdsAbandonedXmin = slot.physical() && slot.hasXmin() && isAbandoned;
         return !slot.active()
                 && !slot.temporary()
                 && !slot.isFailover()
-                && (slot.lost() || slot.restartLsn().isEmpty() || slot.physical() && slot.hasXmin() && isAbandoned);
+                && (slot.lost() || slot.restartLsn().isEmpty() || holdsAbandonedXmin);
     }
 
     /**
@@ -185,8 +186,8 @@ final class SlotPlanner {
     private static boolean isUnknown(Situation s, Slot slot) {
         // Keep the failover slots that PostgreSQL 17 manages. A former primary must drop its own failover slot, because
         // PostgreSQL cannot synchronize the new primary's slot while one with the same name exists.
-        boolean managedByPostgres =
-                slot.isSynced() || slot.isFailover() && s.postgres().isPrimary();
+        boolean isFailoverSlotOnPrimary = slot.isFailover() && s.postgres().isPrimary();
+        boolean managedByPostgres = slot.isSynced() || isFailoverSlotOnPrimary;
         return !slot.active()
                 && !slot.temporary()
                 && !managedByPostgres
@@ -196,7 +197,7 @@ final class SlotPlanner {
                         : s.anotherLeads() && (slot.physical() || s.leaderIsUp()))
                 && !s.settings().permanentSlots().untouched().contains(slot.name())
                 && (!s.settings().ignoresSlot(slot)
-                        || slot.isFailover() && s.logicalSlots().failover().contains(slot.name()));
+                        || (slot.isFailover() && s.logicalSlots().failover().contains(slot.name())));
     }
 
     /** Returns the slot's position in /status or, if that is later, the position of the slot's cascading standby. */
@@ -258,7 +259,8 @@ final class SlotPlanner {
         boolean isLeaderOrPrimary = s.iLead() || s.postgres().isPrimary();
         for (MemberView member : s.cluster().members()) {
             boolean fromMe = upstreamOf(s, member).map(s.me().value()::equals).orElse(isLeaderOrPrimary);
-            boolean keep = retain && !s.node().tags().noFailover() || fromMe;
+            boolean retainsForFailover = retain && !s.node().tags().noFailover();
+            boolean keep = retainsForFailover || fromMe;
             if (keep && !member.tags().noStream()) {
                 wanted.add(member.name().slotName());
             }

@@ -43,7 +43,7 @@ final class Successor {
                         && !m.tags().noFailover())
                 .map(MemberView::name)
                 .filter(name -> request.candidate().isEmpty() || request.names(name))
-                .filter(name -> s.syncAdmits(name) || request.names(name) && !request.isSwitchover())
+                .filter(name -> s.syncAdmits(name) || (request.names(name) && !request.isSwitchover()))
                 .toList();
     }
 

@@ -54,9 +54,9 @@ public final class SyncStandbySelector {
         boolean expected = sync.isVoter(member.name()) && s.memory().sync().isNewPrimary(s);
         // A node becomes a synchronous standby only if the /failsafe key lists it, because otherwise it could not be
         // promoted. No write to that key may be pending either, since it could remove the node again.
-        boolean admitted = sync.isVoter(member.name())
-                || s.cluster().failsafeAdmits(member.name())
-                        && s.failsafe().key().triedNanos().isEmpty();
+        boolean listedInFailsafe = s.cluster().failsafeAdmits(member.name())
+                && s.failsafe().key().triedNanos().isEmpty();
+        boolean admitted = sync.isVoter(member.name()) || listedInFailsafe;
         return !sync.isLeader(member.name())
                 && admitted
                 && member.isRunning()

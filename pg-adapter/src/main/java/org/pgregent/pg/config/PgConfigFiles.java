@@ -385,7 +385,7 @@ public final class PgConfigFiles {
                 // Do not revert synchronous_standby_names: it must stay consistent with the /sync key in the DCS.
                 former.put(STANDBY_NAMES, value(STANDBY_NAMES).orElse(""));
             }
-            if (former.isEmpty() || former.equals(withoutRecovery(plan.parameters())) && !otherRules) {
+            if (former.isEmpty() || (former.equals(withoutRecovery(plan.parameters())) && !otherRules)) {
                 return Optional.empty();
             }
             LOG.warn("PostgreSQL did not start with its changed configuration;"

@@ -126,7 +126,8 @@ final class PendingWalArchiver {
             missing.addAll(ready());
             String mode = missing.isEmpty() ? "off" : setting("archive_mode", deadline);
             // With archive_mode=always, the standby archives these files itself.
-            if (mode.equals("off") || becomesStandby && mode.equals("always")) {
+            boolean standbyArchives = becomesStandby && mode.equals("always");
+            if (mode.equals("off") || standbyArchives) {
                 return;
             }
             int count = missing.size();

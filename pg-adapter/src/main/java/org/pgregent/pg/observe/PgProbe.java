@@ -216,7 +216,8 @@ public final class PgProbe implements AutoCloseable {
     private Answer failed(SQLException e) {
         String state = Objects.toString(e.getSQLState(), "");
         String why = Connections.oneLine(e);
-        if (state.equals("57P03") || state.equals("08001") && e.getCause() instanceof ConnectException) {
+        boolean connectionRefused = state.equals("08001") && e.getCause() instanceof ConnectException;
+        if (state.equals("57P03") || connectionRefused) {
             return Answer.without(Outcome.NOT_OPEN, why);
         }
         if (state.startsWith("28")) {
@@ -228,7 +229,8 @@ public final class PgProbe implements AutoCloseable {
         }
         // If the disk hangs, blocked sessions use up all connections. So too_many_connections (53300) counts as a hang
         // if the previous query timed out.
-        boolean hangs = isTimeout(e) || state.equals("53300") && last == Outcome.FAILED;
+        boolean connectionsExhaustedByHang = state.equals("53300") && last == Outcome.FAILED;
+        boolean hangs = isTimeout(e) || connectionsExhaustedByHang;
         boolean badStorage = state.equals("58030") || state.equals("53100") || state.startsWith("XX");
         return Answer.without(
                 hangs || badStorage ? Outcome.FAILED : Outcome.ERROR,

@@ -190,7 +190,8 @@ public record ProbeRow(
         Lsn written = Lsn.parse(row.getString("written"));
         // At the start of a page, the insert position lies after the page header, which is longer in a new segment.
         long unflushed = written.behind(Lsn.parse(row.getString("inserted")));
-        boolean flushed = unflushed == 0 || unflushed == 24 || unflushed == 40 && written.bytes() % (1 << 20) == 0;
+        boolean onlySegmentHeaderLeft = unflushed == 40 && written.bytes() % (1 << 20) == 0;
+        boolean flushed = unflushed == 0 || unflushed == 24 || onlySegmentHeaderLeft;
         return Wal.ofPrimary(written, new Timeline(row.getLong("own_timeline")))
                 .with(new PostgresView.Disk(Optional.empty(), flushed, row.getBoolean("writers_wait")));
     }

@@ -90,13 +90,13 @@ public final class TimelineCheck {
             WalRecords.Commits found = records.commits(range, floor.or(range::to), control, deadline);
             found.first().ifPresent(times::add);
             found.last().ifPresent(times::add);
-            if (found.unread()
-                    || floor.isPresent() && found.any()
-                    || kept.span().isPresent()
-                            && !times.isEmpty()
-                            && Duration.between(Collections.min(times), Collections.max(times))
-                                            .compareTo(kept.span().orElseThrow())
-                                    > 0) {
+            boolean hasCommitsBelowFloor = floor.isPresent() && found.any();
+            boolean exceedsKeptSpan = kept.span().isPresent()
+                    && !times.isEmpty()
+                    && Duration.between(Collections.min(times), Collections.max(times))
+                                    .compareTo(kept.span().orElseThrow())
+                            > 0;
+            if (found.unread() || hasCommitsBelowFloor || exceedsKeptSpan) {
                 LOG.warn(
                         "{} lacks this node's WAL after {} on timeline {}, which {}",
                         leader.name(),
@@ -210,8 +210,8 @@ public final class TimelineCheck {
         boolean ahead = mine.timeline().equals(timeline) && mine.lsn().isAfter(other.flushed());
         if (found == Divergence.NONE
                 && (ahead
-                        || mine.record().isPresent()
-                                && hasOwnWal(mine, other.flushed(), history, statement, deadline))) {
+                        || (mine.record().isPresent()
+                                && hasOwnWal(mine, other.flushed(), history, statement, deadline)))) {
             found = Divergence.DIVERGED;
         }
         LOG.info(
@@ -269,8 +269,8 @@ public final class TimelineCheck {
                 || records.history(mine.timeline()).stream()
                         .anyMatch(line -> !Timelines.switchPoint(history, line.timeline())
                                 .equals(Optional.of(line.switchPoint())))
-                || switchPoint.isPresent()
-                        && records.continuesAfter(mine.timeline(), switchPoint.get(), control, deadline)
+                || (switchPoint.isPresent()
+                        && records.continuesAfter(mine.timeline(), switchPoint.get(), control, deadline))
                 || hasAnotherRecord(mine, leader, deadline);
     }
 

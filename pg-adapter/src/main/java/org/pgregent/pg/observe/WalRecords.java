@@ -282,15 +282,17 @@ public final class WalRecords {
             return true;
         }
         // Try the first few records before scanning gigabytes of WAL: they usually list all running transactions.
-        return hasCompleteList(control.timeline(), redo, listing, FIRST_RECORDS, deadline)
-                || hasCompleteList(control.timeline(), redo, listing, Integer.MAX_VALUE, deadline)
-                || !control.latestTimeline().equals(control.timeline())
-                        && hasCompleteList(
-                                control.latestTimeline(),
-                                control.minRecoveryEnd().orElse(redo),
-                                listing,
-                                Integer.MAX_VALUE,
-                                deadline);
+        if (hasCompleteList(control.timeline(), redo, listing, FIRST_RECORDS, deadline)
+                || hasCompleteList(control.timeline(), redo, listing, Integer.MAX_VALUE, deadline)) {
+            return true;
+        }
+        return !control.latestTimeline().equals(control.timeline())
+                && hasCompleteList(
+                        control.latestTimeline(),
+                        control.minRecoveryEnd().orElse(redo),
+                        listing,
+                        Integer.MAX_VALUE,
+                        deadline);
     }
 
     private boolean hasCompleteList(

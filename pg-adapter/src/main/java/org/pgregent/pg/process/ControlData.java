@@ -115,7 +115,7 @@ public final class ControlData {
             throws PostgresException, InterruptedException {
         FileTime time = modified();
         if (cached != null
-                && (time.equals(cachedTime) && cachedSettled || System.nanoTime() - cachedNanos < age.toNanos())) {
+                && ((time.equals(cachedTime) && cachedSettled) || System.nanoTime() - cachedNanos < age.toNanos())) {
             return cached;
         }
         boolean settled = System.currentTimeMillis() - time.toMillis() > SETTLED_MILLIS;

@@ -66,7 +66,8 @@ public final class DataDirectory {
             case INITDB -> {
                 long created = content.createdAtSecond();
                 long age = created - markers.since().to(TimeUnit.SECONDS);
-                boolean isOfInitdb = created == 0 || age >= -1 && age <= INITDB_SECONDS;
+                boolean createdDuringInitdb = age >= -1 && age <= INITDB_SECONDS;
+                boolean isOfInitdb = created == 0 || createdDuringInitdb;
                 // Keep the data if a server has run on it since initdb: clients may have written to it. An older
                 // pgregent version may have started that server.
                 yield isOfInitdb && !content.wasStartedSince(markers.since()) ? DataDir.UNFINISHED : DataDir.PRESENT;
@@ -174,7 +175,7 @@ public final class DataDirectory {
         try {
             List<Path> free = new ArrayList<>();
             for (Path target : targets) {
-                if (!Files.exists(target) || Files.isDirectory(target) && DataDirectoryContent.isEmpty(target)) {
+                if (!Files.exists(target) || (Files.isDirectory(target) && DataDirectoryContent.isEmpty(target))) {
                     free.add(target);
                 }
             }

@@ -95,7 +95,7 @@ public final class PgProcess implements AutoCloseable {
     public boolean isAnyAlive() {
         ProcFs.Stat postmaster = known;
         try {
-            return postmaster != null && ProcFs.isAlive(postmaster)
+            return (postmaster != null && ProcFs.isAlive(postmaster))
                     || !processes.scan().isNone();
         } catch (UncheckedIOException e) {
             LOG.debug("Cannot list processes; assuming that PostgreSQL is running", e);

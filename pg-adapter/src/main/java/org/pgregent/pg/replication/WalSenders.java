@@ -98,7 +98,7 @@ public final class WalSenders {
                 while (row.next()) {
                     int pid = row.getInt(1);
                     boolean idle = row.getBoolean(3);
-                    if (slept.remove(pid) && idle || row.getBoolean(4)) {
+                    if ((slept.remove(pid) && idle) || row.getBoolean(4)) {
                         done.add(pid);
                     } else if (idle
                             && ProcFs.stat(pid)

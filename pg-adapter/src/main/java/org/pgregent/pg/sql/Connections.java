@@ -162,7 +162,7 @@ public final class Connections {
         PgConfig.Directories directories = config.directories();
         Path backup = directories.dataDir().resolve("pg_hba.conf.backup");
         boolean needed = CleartextAuth.neededLocally(directories).isPresent()
-                || Files.exists(backup) && CleartextAuth.neededBy(backup).isPresent();
+                || (Files.exists(backup) && CleartextAuth.neededBy(backup).isPresent());
         return needed ? user : CleartextAuth.refuseCleartext(user);
     }
 

@@ -347,7 +347,7 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
                     settings.id());
         }
         handshakeFails = status == ServerStatus.REFUSED;
-        serving = status == ServerStatus.SERVING || handshakeFails && peer.isServing();
+        serving = status == ServerStatus.SERVING || (handshakeFails && peer.isServing());
         answered |= status != ServerStatus.SILENT;
         switch (status) {
             case SERVING -> {

@@ -231,8 +231,8 @@ public final class QuorumMembership {
 
     /** Logs transient and repeated errors only at debug level, because the next check retries. */
     private void logFailure(Exception e) {
-        boolean isTransient =
-                e instanceof IOException || e instanceof KeeperException k && TRANSIENT.contains(k.code());
+        boolean hasTransientCode = e instanceof KeeperException k && TRANSIENT.contains(k.code());
+        boolean isTransient = e instanceof IOException || hasTransientCode;
         if (isTransient || String.valueOf(e.getMessage()).equals(lastError)) {
             LOG.debug("Could not check or change the ZooKeeper quorum's server list; retrying", e);
             return;
