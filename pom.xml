@@ -82,6 +82,7 @@
     <metrics-core.version>4.2.40</metrics-core.version>
     <netty.version>4.1.140.Final</netty.version>
     <nullaway.version>0.12.12</nullaway.version>
+    <openapi4j.version>1.0.7</openapi4j.version>
     <palantir-java-format.version>2.80.0</palantir-java-format.version>
     <picocli.version>4.7.7</picocli.version>
     <postgresql.version>42.7.15</postgresql.version>
@@ -267,6 +268,11 @@
         <groupId>org.jspecify</groupId>
         <artifactId>jspecify</artifactId>
         <version>${jspecify.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.openapi4j</groupId>
+        <artifactId>openapi-parser</artifactId>
+        <version>${openapi4j.version}</version>
       </dependency>
       <dependency>
         <groupId>org.testcontainers</groupId>
@@ -510,7 +516,8 @@
           <version>2.46.1</version>
           <configuration>
             <java>
-              <palantirJavaFormat>
+              <openapi4j.version>1.0.7</openapi4j.version>
+    <palantirJavaFormat>
                 <version>${palantir-java-format.version}</version>
               </palantirJavaFormat>
               <removeUnusedImports />

@@ -87,6 +87,11 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.openapi4j</groupId>
+      <artifactId>openapi-parser</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>org.pgregent</groupId>
       <artifactId>pgregent-config</artifactId>
       <type>test-jar</type>

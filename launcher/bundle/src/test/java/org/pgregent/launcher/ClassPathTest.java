@@ -103,6 +103,14 @@ class ClassPathTest {
         }
     }
 
+    @Test
+    void theClientsContainNoServerCode() throws IOException {
+        assertThat(classPath("client/admin").keySet())
+                .contains("host")
+                .allMatch(jar -> jar.matches("host|slf4j-api|jackson-.*"));
+        assertThat(classPath("cli/ctl").keySet()).contains("admin").doesNotContain("rest-api", "jetty-server");
+    }
+
     /** The top-level directories, from the bottom up. Test dependencies count too. */
     @Test
     void noDependencyBetweenDirectoriesPointsUp() throws IOException {

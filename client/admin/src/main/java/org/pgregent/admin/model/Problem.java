@@ -31,8 +31,11 @@ public record Problem(Reason reason, String message, Optional<String> operation)
         UNSUPPORTED(501),
         /** An agent or the DCS does not answer. */
         UNAVAILABLE(503),
+        /** The work has begun, and has failed. */
         FAILED(500),
+        /** An operator or the agent has stopped the work. */
         CANCELED(409),
+        /** The request may have been carried out, or may still be running. */
         @JsonEnumDefaultValue
         OUTCOME_UNKNOWN(504);
 

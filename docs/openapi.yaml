@@ -1,0 +1,2330 @@
+---
+openapi: "3.0.3"
+info:
+  title: "The administration API of pgregent"
+  version: "1"
+  description: "Unknown fields in a request are refused. A client must ignore unknown\
+    \ fields in a response."
+security:
+- password: []
+paths:
+  /regent/health:
+    get:
+      operationId: "health"
+      description: "Checks the cluster. This also works without a quorum."
+      tags:
+      - "clients"
+      x-access: "viewer"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/HealthReport"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/members:
+    get:
+      operationId: "members"
+      description: "Lists the members."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ClusterMembers"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/operations:
+    get:
+      operationId: "operations"
+      description: "Lists the running and the recent operations of all members."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationList"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/operations/{id}:
+    get:
+      operationId: "operation"
+      description: "Returns the state of an operation."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters:
+      - name: "id"
+        in: "path"
+        required: true
+        description: ""
+        schema:
+          type: "string"
+      - name: "member"
+        in: "query"
+        required: false
+        description: "the member that runs it. This saves asking all members"
+        schema:
+          type: "string"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/operations/{id}/cancel:
+    post:
+      operationId: "cancel"
+      description: "Cancels an operation that has not passed its point of no return.\
+        \ It may run for a moment longer."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters:
+      - name: "id"
+        in: "path"
+        required: true
+        description: ""
+        schema:
+          type: "string"
+      - name: "member"
+        in: "query"
+        required: false
+        description: "the member that runs it. This saves asking all members"
+        schema:
+          type: "string"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/switchover:
+    post:
+      operationId: "switchover"
+      description: "Makes a standby the primary, without losing a commit."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/NewLeader"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/SwitchoverRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/failover:
+    post:
+      operationId: "failover"
+      description: "Promotes a standby, even if the cluster has no leader."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/NewLeader"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ManualFailover"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/pause:
+    post:
+      operationId: "pause"
+      description: "Turns maintenance mode on, and waits until all members have seen\
+        \ that."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/resume:
+    post:
+      operationId: "resume"
+      description: "Turns maintenance mode off, and waits until all members have seen\
+        \ that."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/config:
+    post:
+      operationId: "change_config"
+      description: "Changes the dynamic configuration, after all members have checked\
+        \ the change."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConfigChange"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConfigChanged"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/rolling-restart:
+    post:
+      operationId: "rolling_restart"
+      description: "Restarts the standbys one at a time, and then switches over."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RestartRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/repository:
+    get:
+      operationId: "repository"
+      description: "Says which repository this agent uses, and whether it is trusted."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RepositoryStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/backups:
+    get:
+      operationId: "backups"
+      description: "Lists the backups and the times that can be restored."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupList"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    post:
+      operationId: "backup"
+      description: "Takes a backup on the primary."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/BackupTaken"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/BackupRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/drills:
+    post:
+      operationId: "drill"
+      description: "Proves that the latest backup can be restored up to the present."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/DrillRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/copy:
+    get:
+      operationId: "copy"
+      description: "Describes a member's restored copy."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      parameters:
+      - name: "member"
+        in: "query"
+        required: false
+        description: "by default the leader"
+        schema:
+          type: "string"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Copy"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+    post:
+      operationId: "restore_copy"
+      description: "Restores a copy of the database beside the cluster."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Copy"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/CopyRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/copy/discard:
+    post:
+      operationId: "discard_copy"
+      description: "Cancels a member's restore or drill, and removes its copy."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MemberRef"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/generation:
+    get:
+      operationId: "generation"
+      description: "Describes the running or the last restore or upgrade of the cluster."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/GenerationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/enable-backups:
+    post:
+      operationId: "plan_enable_backups"
+      description: "Tries a repository on all members, and plans to use it."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EnableBackups"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/disable-backups:
+    post:
+      operationId: "plan_disable_backups"
+      description: "Plans the end of backups and archiving. The repository stays as\
+        \ it is."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/trust-repository:
+    post:
+      operationId: "plan_trust_repository"
+      description: "Plans to declare that nobody else has had the repository's keys."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/replace-cluster:
+    post:
+      operationId: "plan_replace_cluster"
+      description: "Plans to replace the data of all nodes with a restored copy."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ReplaceRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/upgrade:
+    post:
+      operationId: "plan_upgrade"
+      description: "Checks all members, rehearses a major upgrade, and plans it."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpgradeRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/upgrade-back:
+    post:
+      operationId: "plan_upgrade_back"
+      description: "Checks the held standby, and plans the return to its old version."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/WayBackRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/finish-upgrade:
+    post:
+      operationId: "plan_finish_upgrade"
+      description: "Plans to upgrade the held standby too, which gives up the way\
+        \ back."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/plans/discard-old-data:
+    post:
+      operationId: "plan_discard_old_data"
+      description: "Plans to delete the data directories that restores and upgrades\
+        \ have set aside."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Plan"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/confirmations:
+    post:
+      operationId: "confirm"
+      description: "Carries out a plan."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Result"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/Confirmation"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/check-config:
+    post:
+      operationId: "check_config"
+      description: "Checks a proposed configuration, and changes nothing."
+      tags:
+      - "agents"
+      x-access: "administrator"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConfigProposal"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ConfigFindings"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/repository/keys:
+    post:
+      operationId: "repository_keys"
+      description: "Gives a new member the keys of the repository."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RepositoryRef"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RepositoryKeys"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/repository/try:
+    post:
+      operationId: "try_repository"
+      description: "Saves the keys of a repository, and tries them. The primary also\
+        \ creates the cluster's place there."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RepositoryTrial"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RepositoryFindings"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/repository/forget:
+    post:
+      operationId: "forget_repository"
+      description: "Deletes the keys of a repository that is not in use."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RepositoryRef"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Empty"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/repository/take-over:
+    post:
+      operationId: "take_over_repository"
+      description: "Makes this cluster the owner of a repository."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/RepositoryRef"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Empty"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/restore-points:
+    post:
+      operationId: "restore_point"
+      description: "Creates a restore point on the primary, and waits until it is\
+        \ archived."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RestorePoint"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/upgrade-checks:
+    post:
+      operationId: "check_upgrade"
+      description: "Finds the obstacles to a major upgrade. The primary also rehearses\
+        \ it."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/UpgradeFindings"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/UpgradeTrial"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/data-directories:
+    get:
+      operationId: "data_directories"
+      description: "Describes the data directories."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DataDirectories"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/data-directories/remove:
+    post:
+      operationId: "remove_old_data"
+      description: "Deletes old data directories."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that it starts. A second request with\
+          \ this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/OldDataRemoval"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/new-data:
+    post:
+      operationId: "new_data"
+      description: "Returns a part of the new data of a restore or an upgrade."
+      tags:
+      - "agents"
+      x-access: "authenticated"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/PieceRef"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Piece"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+components:
+  securitySchemes:
+    password:
+      type: "http"
+      scheme: "basic"
+  schemas:
+    BackupList:
+      description: "The backups in the repository, and the times that can be restored."
+      type: "object"
+      properties:
+        ranges:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Range"
+          description: "the latest first"
+        backups:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Entry"
+          description: "the oldest first"
+        drill:
+          allOf:
+          - $ref: "#/components/schemas/Drill"
+          description: "the last successful drill"
+        program:
+          type: "string"
+          description: "the command line that runs pgBackRest on the repository"
+      required:
+      - "program"
+    BackupRequest:
+      description: "A backup outside the schedule."
+      type: "object"
+      properties:
+        full:
+          type: "boolean"
+          description: "copy all files, not only those that have changed since the\
+            \ last full backup"
+    BackupTaken:
+      description: "The result of a backup."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "BackupTaken"
+        label:
+          type: "string"
+        full:
+          type: "boolean"
+        bytes:
+          type: "integer"
+          format: "int64"
+          description: "the size of the database"
+        checksum_errors:
+          type: "boolean"
+          description: "whether the database has damaged pages, which are then in\
+            \ the backup too"
+        summary:
+          type: "string"
+      required:
+      - "type"
+      - "label"
+      - "bytes"
+      - "summary"
+    ClusterMembers:
+      description: "The members of a cluster, as the DCS has them."
+      type: "object"
+      properties:
+        cluster:
+          type: "string"
+        paused:
+          type: "boolean"
+        members:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/MemberStatus"
+      required:
+      - "cluster"
+    Completed:
+      description: "The result of an operation that has nothing to report but its\
+        \ success."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "Completed"
+        summary:
+          type: "string"
+      required:
+      - "type"
+      - "summary"
+    ConfigChange:
+      description: "A change of the dynamic configuration. Every member checks it\
+        \ before it is written."
+      type: "object"
+      properties:
+        patch:
+          type: "object"
+          additionalProperties: {}
+          description: "it is merged into the configuration; null removes a key"
+        dry_run:
+          type: "boolean"
+          description: "only check the change"
+    ConfigChanged:
+      description: "The outcome of a change of the dynamic configuration."
+      type: "object"
+      properties:
+        written:
+          type: "boolean"
+          description: "false after a dry run, or if the configuration already had\
+            \ these values"
+        configuration:
+          type: "object"
+          additionalProperties: {}
+        warnings:
+          type: "array"
+          items:
+            type: "string"
+          description: "such as a member that could not check the change"
+    ConfigFindings:
+      description: "Why a proposed configuration would not work on a member."
+      type: "object"
+      properties:
+        errors:
+          type: "array"
+          items:
+            type: "string"
+        incomplete:
+          type: "string"
+          description: "why the check could not be completed"
+    ConfigProposal:
+      description: "The parts of a proposed configuration that a member can check."
+      type: "object"
+      properties:
+        parameters:
+          type: "object"
+          additionalProperties: {}
+          description: "the changed parameters of PostgreSQL"
+        pooler:
+          type: "object"
+          additionalProperties: {}
+          description: "that section, if it has changed"
+    Confirmation:
+      description: "The consent to one plan. It is refused if the cluster's data,\
+        \ or anything else that the plan relies on, has changed."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          description: "the ID that the operation gets, so that a repeated confirmation\
+            \ does not run it again"
+        member:
+          type: "string"
+          description: "the member that has made the plan"
+        cluster:
+          type: "string"
+        generation:
+          type: "integer"
+          format: "int64"
+          description: "the ID of the cluster's data, which each restore and upgrade\
+            \ changes"
+        target:
+          type: "string"
+          description: "what the operation leads to or acts on, such as a time, a\
+            \ version or a repository"
+      required:
+      - "id"
+      - "member"
+      - "cluster"
+      - "generation"
+      - "target"
+    Copy:
+      description: "A restored database that runs beside the cluster. It accepts connections\
+        \ only through its Unix socket."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "Copy"
+        member:
+          type: "string"
+          description: "the member on whose machine it runs"
+        content:
+          $ref: "#/components/schemas/RestoredContent"
+        socket_directory:
+          type: "string"
+        port:
+          type: "integer"
+          format: "int32"
+        user:
+          type: "string"
+          description: "the superuser, who needs no password there"
+        summary:
+          type: "string"
+      required:
+      - "type"
+      - "member"
+      - "content"
+      - "socket_directory"
+      - "port"
+      - "user"
+      - "summary"
+    CopyRequest:
+      description: "The restore of a copy beside the cluster, which stays as it is."
+      type: "object"
+      properties:
+        target:
+          $ref: "#/components/schemas/RestoreTarget"
+        member:
+          type: "string"
+          description: "the member that gets the copy; by default the leader"
+        former_repository:
+          type: "string"
+          description: "the location of a repository that was given up after a rotation"
+        accept_untrusted:
+          type: "boolean"
+          description: "use the repository even if a thief may have its keys"
+      required:
+      - "target"
+    DataDirectories:
+      description: "A member's data directories."
+      type: "object"
+      properties:
+        obstacles:
+          type: "array"
+          items:
+            type: "string"
+          description: "why the directory in use could not be exchanged for another"
+        old:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/OldDirectory"
+    DataReplaced:
+      description: "The result of a restore or an upgrade of the whole cluster."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "DataReplaced"
+        generation:
+          type: "integer"
+          format: "int64"
+        version:
+          type: "integer"
+          format: "int32"
+          description: "the major version of PostgreSQL that the cluster runs now"
+        replaced_end:
+          allOf:
+          - $ref: "#/components/schemas/WalPosition"
+          description: "the shutdown checkpoint of the replaced primary, if it was\
+            \ shut down cleanly"
+        summary:
+          type: "string"
+      required:
+      - "type"
+      - "generation"
+      - "version"
+      - "summary"
+    Drill:
+      description: "A trial restore, and how long it took."
+      type: "object"
+      properties:
+        time:
+          type: "string"
+          format: "date-time"
+        seconds:
+          type: "integer"
+          format: "int64"
+      required:
+      - "time"
+      - "seconds"
+    DrillRequest:
+      description: "A trial restore of the latest backup, which is checked and then\
+        \ removed."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+          description: "the member that restores it; by default a standby"
+        accept_untrusted:
+          type: "boolean"
+          description: "use the repository even if a thief may have its keys"
+    Empty:
+      description: "A request or a response without fields."
+      type: "object"
+      properties: {}
+    EnableBackups:
+      description: "The setup of daily backups and WAL archiving."
+      type: "object"
+      properties:
+        repository:
+          $ref: "#/components/schemas/RepositoryAccess"
+        keep_days:
+          type: "integer"
+          format: "int32"
+          description: "how far back a restore must reach; by default as before, or\
+            \ 14"
+        take_over:
+          type: "boolean"
+          description: "use the repository of another cluster that is gone for good"
+      required:
+      - "repository"
+    Entry:
+      description: "One backup."
+      type: "object"
+      properties:
+        label:
+          type: "string"
+        full:
+          type: "boolean"
+        time:
+          type: "string"
+          format: "date-time"
+        timeline:
+          type: "integer"
+          format: "int64"
+        bytes:
+          type: "integer"
+          format: "int64"
+        checksum_errors:
+          type: "boolean"
+        foreign:
+          type: "boolean"
+          description: "whether another cluster has taken it"
+      required:
+      - "label"
+      - "time"
+      - "timeline"
+      - "bytes"
+    GenerationStatus:
+      description: "What restores and upgrades have done to the cluster's data."
+      type: "object"
+      properties:
+        generation:
+          type: "integer"
+          format: "int64"
+          description: "the ID of the data; zero until the first restore or upgrade"
+        held:
+          $ref: "#/components/schemas/WayBackStandby"
+        last_change:
+          allOf:
+          - $ref: "#/components/schemas/OperationStatus"
+          description: "the running or the last restore, upgrade or return"
+        last_upgrade:
+          allOf:
+          - $ref: "#/components/schemas/UpgradeRequest"
+          description: "the options of that change, if it is an upgrade"
+        summary:
+          type: "string"
+      required:
+      - "generation"
+      - "summary"
+    HealthProblem:
+      description: "A problem of the cluster, and its remedy."
+      type: "object"
+      properties:
+        check:
+          type: "string"
+          description: "the name of the check that has found it. Later versions may\
+            \ add checks"
+        severity:
+          type: "string"
+          enum:
+          - "critical"
+          - "warning"
+          - "notice"
+        problem:
+          type: "string"
+        remedy:
+          type: "string"
+        about:
+          type: "string"
+          description: "the member whose loss would explain the problem"
+      required:
+      - "check"
+      - "severity"
+      - "problem"
+      - "remedy"
+    HealthReport:
+      description: "Whether the cluster accepts writes, and what is wrong with it."
+      type: "object"
+      properties:
+        state:
+          type: "string"
+          enum:
+          - "OK"
+          - "DEGRADED"
+          - "DOWN"
+          - "UNKNOWN"
+        summary:
+          type: "string"
+        forecast:
+          type: "string"
+          description: "what happens next, or after the loss of the primary"
+        status:
+          type: "string"
+          enum:
+          - "ok"
+          - "warning"
+          - "critical"
+          description: "the severity of the first problem, for a monitoring system"
+        problems:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/HealthProblem"
+          description: "causes before their effects"
+        nodes:
+          type: "object"
+          additionalProperties:
+            $ref: "#/components/schemas/NodeHealth"
+        dcs_servers:
+          type: "integer"
+          format: "int32"
+        dcs_serving:
+          type: "integer"
+          format: "int32"
+          description: "how many of the DCS's servers work"
+        reported_by:
+          type: "string"
+      required:
+      - "state"
+      - "summary"
+      - "forecast"
+      - "status"
+      - "dcs_servers"
+      - "dcs_serving"
+    Loss:
+      description: "Something that a plan gives up."
+      type: "object"
+      properties:
+        kind:
+          type: "string"
+          enum:
+          - "commits"
+          - "database"
+          - "files"
+          - "way_back"
+          - "logical_slots"
+          - "backups"
+          - "backups_of_another_cluster"
+          - "repository_keys"
+          - "archiving"
+          - "connections"
+          - "protection"
+          - "unknown"
+        description:
+          type: "string"
+      required:
+      - "kind"
+      - "description"
+    ManualFailover:
+      description: "The promotion of a standby, even if the cluster has no leader."
+      type: "object"
+      properties:
+        candidate:
+          type: "string"
+        accept_data_loss:
+          type: "boolean"
+          description: "promote it even if another member may have acknowledged commits\
+            \ that it lacks"
+      required:
+      - "candidate"
+    MemberRef:
+      description: "Names a member."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+          description: "by default the leader"
+    MemberStatus:
+      description: "One member of a cluster."
+      type: "object"
+      properties:
+        name:
+          type: "string"
+        role:
+          type: "string"
+          enum:
+          - "leader"
+          - "standby_leader"
+          - "sync_standby"
+          - "quorum_standby"
+          - "replica"
+        state:
+          type: "string"
+          description: "Patroni's word for the state of PostgreSQL, such as \"running\"\
+            \ or \"streaming\""
+        api_url:
+          type: "string"
+        host:
+          type: "string"
+          description: "the address of PostgreSQL"
+        port:
+          type: "integer"
+          format: "int32"
+        timeline:
+          type: "integer"
+          format: "int64"
+        lag_bytes:
+          type: "integer"
+          format: "int64"
+          description: "how far a standby is behind the leader"
+        pending_restart:
+          type: "boolean"
+        tags:
+          type: "object"
+          additionalProperties: {}
+      required:
+      - "name"
+      - "role"
+      - "state"
+    NewLeader:
+      description: "The result of a switchover or a failover."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "NewLeader"
+        name:
+          type: "string"
+          description: "the new leader, which may be another member than the candidate"
+        summary:
+          type: "string"
+      required:
+      - "type"
+      - "name"
+      - "summary"
+    NodeHealth:
+      description: "One member's part of the report."
+      type: "object"
+      properties:
+        answers:
+          type: "boolean"
+          description: "whether its agent answers"
+        postgres:
+          type: "string"
+          description: "what its server does, such as \"commits\", \"standby\" or\
+            \ \"stopped\""
+        version:
+          type: "string"
+        disk_free:
+          type: "integer"
+          format: "int64"
+          description: "in bytes"
+        pooler_port:
+          type: "integer"
+          format: "int64"
+          description: "present if its pooler serves"
+        backup:
+          type: "string"
+      required:
+      - "postgres"
+    OldDataRemoval:
+      description: "The old directories whose removal an operator has confirmed."
+      type: "object"
+      properties:
+        generation:
+          type: "integer"
+          format: "int64"
+        directories:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/OldDirectory"
+      required:
+      - "generation"
+    OldDirectory:
+      description: "A directory that a restore or an upgrade has set aside."
+      type: "object"
+      properties:
+        path:
+          type: "string"
+        content:
+          type: "string"
+          enum:
+          - "files"
+          - "database"
+          - "database_with_unarchived_wal"
+      required:
+      - "path"
+      - "content"
+    OperationList:
+      description: "The running and the recent operations."
+      type: "object"
+      properties:
+        operations:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/OperationStatus"
+          description: "the oldest first"
+        omissions:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Problem"
+          description: "why operations may be missing, such as a member that does\
+            \ not answer"
+    OperationStatus:
+      description: "The state of some work that the agents do. The work goes on if\
+        \ its caller disconnects."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+        kind:
+          type: "string"
+          enum:
+          - "switchover"
+          - "failover"
+          - "pause"
+          - "rolling_restart"
+          - "backup"
+          - "drill"
+          - "restore_copy"
+          - "discard_copy"
+          - "plan"
+          - "enable_backups"
+          - "disable_backups"
+          - "trust_repository"
+          - "replace_cluster"
+          - "upgrade_check"
+          - "upgrade"
+          - "upgrade_back"
+          - "finish_upgrade"
+          - "discard_old_data"
+          - "cleanup"
+          - "analyze"
+          - "unknown"
+        member:
+          type: "string"
+          description: "the member that does the work. It is absent if all do, as\
+            \ in an upgrade"
+        request:
+          type: "object"
+          additionalProperties: {}
+          description: "the action and the fields of the request, without any secret;\
+            \ empty for the agent's own work"
+        phase:
+          type: "string"
+          enum:
+          - "running"
+          - "succeeded"
+          - "refused"
+          - "failed"
+          - "canceled"
+          - "unknown"
+        cancelable:
+          type: "boolean"
+          description: "false once the operation has passed its point of no return,\
+            \ or has ended"
+        started:
+          type: "string"
+          format: "date-time"
+        ended:
+          type: "string"
+          format: "date-time"
+        progress:
+          type: "array"
+          items:
+            type: "string"
+          description: "the latest steps, the oldest first, for the operator"
+        result:
+          allOf:
+          - $ref: "#/components/schemas/Result"
+          description: "present if the operation has succeeded"
+        problem:
+          allOf:
+          - $ref: "#/components/schemas/Problem"
+          description: "present if it has ended in any other way"
+      required:
+      - "id"
+      - "kind"
+      - "phase"
+      - "started"
+    Piece:
+      description: "A compressed part of the new data, and the position of the next\
+        \ one."
+      type: "object"
+      properties:
+        content:
+          type: "string"
+          format: "byte"
+        next_entry:
+          type: "integer"
+          format: "int32"
+        next_offset:
+          type: "integer"
+          format: "int64"
+        last:
+          type: "boolean"
+      required:
+      - "content"
+      - "next_entry"
+      - "next_offset"
+    PieceRef:
+      description: "A position in the new data of a restore or an upgrade."
+      type: "object"
+      properties:
+        generation:
+          type: "integer"
+          format: "int64"
+        entry:
+          type: "integer"
+          format: "int32"
+          description: "the number of a file"
+        offset:
+          type: "integer"
+          format: "int64"
+      required:
+      - "generation"
+      - "entry"
+      - "offset"
+    Plan:
+      description: "What a destructive operation would do. Nothing happens until the\
+        \ plan is confirmed."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "Plan"
+        kind:
+          type: "string"
+          enum:
+          - "switchover"
+          - "failover"
+          - "pause"
+          - "rolling_restart"
+          - "backup"
+          - "drill"
+          - "restore_copy"
+          - "discard_copy"
+          - "plan"
+          - "enable_backups"
+          - "disable_backups"
+          - "trust_repository"
+          - "replace_cluster"
+          - "upgrade_check"
+          - "upgrade"
+          - "upgrade_back"
+          - "finish_upgrade"
+          - "discard_old_data"
+          - "cleanup"
+          - "analyze"
+          - "unknown"
+          description: "the operation that the confirmation starts"
+        summary:
+          type: "string"
+        losses:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Loss"
+          description: "what will be lost"
+        notes:
+          type: "array"
+          items:
+            type: "string"
+          description: "what else the operator should know"
+        expires:
+          type: "string"
+          format: "date-time"
+          description: "a plan also becomes invalid if the agent that has made it\
+            \ is restarted"
+        confirmation:
+          $ref: "#/components/schemas/Confirmation"
+      required:
+      - "type"
+      - "kind"
+      - "summary"
+      - "expires"
+      - "confirmation"
+    Problem:
+      description: "Why a request or an operation has not succeeded."
+      type: "object"
+      properties:
+        reason:
+          type: "string"
+          enum:
+          - "invalid"
+          - "unauthenticated"
+          - "forbidden"
+          - "not_found"
+          - "conflict"
+          - "busy"
+          - "too_late"
+          - "stale_plan"
+          - "unsupported"
+          - "unavailable"
+          - "failed"
+          - "canceled"
+          - "outcome_unknown"
+        message:
+          type: "string"
+          description: "the cause and its remedy, for the operator. Its wording may\
+            \ change"
+        operation:
+          type: "string"
+          description: "the ID of the operation that is in the way, or whose outcome\
+            \ is unknown"
+      required:
+      - "reason"
+      - "message"
+    Range:
+      description: "Times that can be restored."
+      type: "object"
+      properties:
+        version:
+          type: "integer"
+          format: "int32"
+          description: "the major version of PostgreSQL"
+        timeline:
+          type: "integer"
+          format: "int64"
+        from:
+          type: "string"
+          format: "date-time"
+        to:
+          type: "string"
+          format: "date-time"
+          description: "when the last WAL was archived. The last commit is earlier"
+        end_lsn:
+          type: "integer"
+          format: "int64"
+          description: "the end of that WAL"
+        last_backup:
+          type: "string"
+        ending:
+          type: "string"
+          enum:
+          - "open"
+          - "closed"
+          - "gap"
+      required:
+      - "version"
+      - "timeline"
+      - "from"
+      - "to"
+      - "end_lsn"
+      - "last_backup"
+      - "ending"
+    ReplaceRequest:
+      description: "The replacement of the data on all nodes with a restored copy."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+          description: "the member that has the copy; by default the leader"
+        no_drain:
+          type: "boolean"
+          description: "disconnect the clients instead of waiting for their transactions"
+    RepositoryAccess:
+      description: "A place for backups and archived WAL."
+      type: "object"
+      properties:
+        location:
+          type: "string"
+          description: "s3://BUCKET/PATH, or the absolute path of a directory that\
+            \ is mounted on every node"
+        s3:
+          allOf:
+          - $ref: "#/components/schemas/S3"
+          description: "required for a location in S3"
+        passphrase:
+          type: "string"
+          format: "password"
+          description: "it encrypts the repository. Store it outside the cluster"
+      required:
+      - "location"
+    RepositoryFindings:
+      description: "What a member has found in a repository, and in its own settings\
+        \ for archiving."
+      type: "object"
+      properties:
+        has_backups:
+          type: "boolean"
+        has_other_owner:
+          type: "boolean"
+        unexposed:
+          type: "boolean"
+          description: "whether the repository is empty, and none of the member's\
+            \ former keys opens it"
+        needs_restart:
+          type: "boolean"
+          description: "whether archive_mode is off"
+        has_archive:
+          type: "boolean"
+          description: "whether the member already archives WAL somewhere"
+    RepositoryKeys:
+      description: "The lines of pgBackRest's configuration that are the same on all\
+        \ nodes."
+      type: "object"
+      properties:
+        lines:
+          type: "array"
+          items:
+            type: "string"
+            format: "password"
+    RepositoryRef:
+      description: "Names the file in which each node keeps the options of a repository."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+        owner:
+          type: "string"
+          description: "the ID by which the repository knows this cluster"
+      required:
+      - "id"
+    RepositoryStatus:
+      description: "The repository that an agent uses."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          description: "it changes whenever backups are enabled, and is absent while\
+            \ they are disabled"
+        location:
+          type: "string"
+        trusted:
+          type: "boolean"
+          description: "false after a rotation, because a thief may have the repository's\
+            \ keys"
+        former:
+          type: "array"
+          items:
+            type: "string"
+          description: "the locations of the untrusted repositories that were given\
+            \ up"
+    RepositoryTrial:
+      description: "A repository that a member is to save and to try."
+      type: "object"
+      properties:
+        ref:
+          $ref: "#/components/schemas/RepositoryRef"
+        access:
+          $ref: "#/components/schemas/RepositoryAccess"
+        keep_days:
+          type: "integer"
+          format: "int32"
+      required:
+      - "ref"
+      - "access"
+      - "keep_days"
+    RestartRequest:
+      description: "A restart of the standbys, one at a time, followed by a switchover."
+      type: "object"
+      properties:
+        members:
+          type: "array"
+          items:
+            type: "string"
+          description: "by default, all"
+        only_pending:
+          type: "boolean"
+          description: "skip the members that have no parameter change that needs\
+            \ a restart"
+        no_drain:
+          type: "boolean"
+          description: "disconnect the primary's clients instead of waiting for their\
+            \ transactions"
+    RestorePoint:
+      description: "A named point in the WAL."
+      type: "object"
+      properties:
+        name:
+          type: "string"
+      required:
+      - "name"
+    RestoreTarget:
+      description: "What is restored from a repository."
+      type: "object"
+      properties:
+        time:
+          type: "string"
+          format: "date-time"
+          description: "by default, the end of the archive"
+        backup:
+          type: "string"
+          description: "the label of the backup to begin with, instead of the latest\
+            \ that is suitable"
+        timeline:
+          type: "integer"
+          format: "int64"
+          description: "the history to follow, instead of the one that was current\
+            \ at the time"
+        accept_gap:
+          type: "boolean"
+          description: "restore as much as possible, even if the archive lacks WAL\
+            \ before that time"
+    RestoredContent:
+      description: "What a recovery has produced, which may be less than was requested."
+      type: "object"
+      properties:
+        target:
+          allOf:
+          - $ref: "#/components/schemas/RestoreTarget"
+          description: "what was requested"
+        at_target:
+          type: "boolean"
+          description: "whether it has found a commit after the requested time, so\
+            \ that a repetition could not get more"
+        as_of:
+          type: "string"
+          format: "date-time"
+          description: "the time of the last transaction that was replayed, or the\
+            \ backup's start if there was none"
+        timeline:
+          type: "integer"
+          format: "int64"
+          description: "the timeline on which the recovery has ended"
+        backup:
+          type: "string"
+        warnings:
+          type: "array"
+          items:
+            type: "string"
+          description: "sentences that the operator must see before relying on the\
+            \ data"
+      required:
+      - "target"
+      - "as_of"
+      - "timeline"
+      - "backup"
+    Result:
+      description: "What a successful operation has produced."
+      oneOf:
+      - $ref: "#/components/schemas/Completed"
+      - $ref: "#/components/schemas/NewLeader"
+      - $ref: "#/components/schemas/BackupTaken"
+      - $ref: "#/components/schemas/Copy"
+      - $ref: "#/components/schemas/DataReplaced"
+      - $ref: "#/components/schemas/Plan"
+      - $ref: "#/components/schemas/UpgradeFindings"
+      discriminator:
+        propertyName: "type"
+    S3:
+      description: "The server and the keys of a bucket."
+      type: "object"
+      properties:
+        region:
+          type: "string"
+        endpoint:
+          type: "string"
+          description: "HOST or HOST:PORT of a server with TLS; by default Amazon's"
+        ca_file:
+          type: "string"
+          description: "the path of a private CA's certificate, which every node must\
+            \ have"
+        key_id:
+          type: "string"
+          format: "password"
+        secret_key:
+          type: "string"
+          format: "password"
+      required:
+      - "region"
+      - "key_id"
+      - "secret_key"
+    SwitchoverRequest:
+      description: "A planned change of the primary."
+      type: "object"
+      properties:
+        leader:
+          type: "string"
+          description: "if present, the request is refused unless this member is the\
+            \ leader"
+        candidate:
+          type: "string"
+          description: "by default, the agents choose one"
+        no_drain:
+          type: "boolean"
+          description: "disconnect the clients instead of waiting for their transactions"
+    UpgradeFindings:
+      description: "What one member has found in its check before a major upgrade."
+      type: "object"
+      properties:
+        type:
+          type: "string"
+          enum:
+          - "UpgradeFindings"
+        obstacles:
+          type: "array"
+          items:
+            type: "string"
+          description: "the reasons why the upgrade is impossible, with their remedies"
+        notes:
+          type: "array"
+          items:
+            type: "string"
+        lags:
+          type: "boolean"
+          description: "whether this standby cannot be upgraded in place, and must\
+            \ be cloned afterwards"
+        hold_megabytes:
+          type: "integer"
+          format: "int64"
+          description: "how much WAL the member can retain for a held standby"
+        lost_slots:
+          type: "array"
+          items:
+            type: "string"
+          description: "on the primary, the logical slots that cannot be carried over"
+        pause_seconds:
+          type: "integer"
+          format: "int64"
+          description: "on the primary, the predicted time without writes"
+        wal_bytes_per_second:
+          type: "integer"
+          format: "int64"
+      required:
+      - "type"
+      - "hold_megabytes"
+      - "pause_seconds"
+      - "wal_bytes_per_second"
+    UpgradeRequest:
+      description: "The upgrade of all nodes to another major version of PostgreSQL."
+      type: "object"
+      properties:
+        version:
+          type: "integer"
+          format: "int32"
+        hold:
+          type: "string"
+          description: "the standby that keeps the old version as a way back; by default\
+            \ one of at least two"
+        no_hold:
+          type: "boolean"
+          description: "upgrade all standbys at once, so that there is no way back"
+        hold_hours:
+          type: "integer"
+          format: "int32"
+          description: "when the held standby is upgraded too; by default after 24\
+            \ hours"
+        max_pause_seconds:
+          type: "integer"
+          format: "int64"
+          description: "abort if the conversion takes longer; by default a minute\
+            \ more than three times the prediction"
+        drop_logical_slots:
+          type: "boolean"
+          description: "accept the loss of the logical slots that cannot be carried\
+            \ over"
+        trust_schema:
+          type: "boolean"
+          description: "accept that pg_upgrade can run the functions of ordinary users\
+            \ as a superuser"
+        no_drain:
+          type: "boolean"
+          description: "disconnect the clients instead of waiting for their transactions"
+      required:
+      - "version"
+    UpgradeTrial:
+      description: "The options of a check before a major upgrade."
+      type: "object"
+      properties:
+        version:
+          type: "integer"
+          format: "int32"
+        trust_schema:
+          type: "boolean"
+      required:
+      - "version"
+    WalPosition:
+      description: "A position in the WAL."
+      type: "object"
+      properties:
+        timeline:
+          type: "integer"
+          format: "int64"
+        lsn:
+          type: "integer"
+          format: "int64"
+      required:
+      - "timeline"
+      - "lsn"
+    WayBackRequest:
+      description: "The return to the held standby's old version, which discards all\
+        \ commits since the upgrade."
+      type: "object"
+      properties:
+        no_drain:
+          type: "boolean"
+          description: "disconnect the clients instead of waiting for their transactions"
+    WayBackStandby:
+      description: "The standby that keeps the old version after an upgrade."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+        expected_end:
+          type: "string"
+          format: "date-time"
+          description: "when it will reach its limit of time or WAL, and be upgraded\
+            \ too"
+      required:
+      - "member"
+      - "expected_end"
