@@ -11,7 +11,11 @@ import org.pgregent.config.schema.Section;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.tls.TlsFiles;
 
-/** The REST API settings. The {@code outgoing} ones apply to this node's requests to other members. */
+/**
+ * The REST API settings. The {@code outgoing} ones apply to this node's requests to other members.
+ *
+ * @param administration replaces {@code outgoing} for the requests that the agent sends in place of regentctl
+ */
 public record RestConfig(
         HostPort listen,
         HostPort connect,
@@ -21,7 +25,8 @@ public record RestConfig(
         TlsFiles outgoing,
         int threads,
         int backlog,
-        Optional<String> outgoingCredentials) {
+        Optional<String> outgoingCredentials,
+        TlsFiles administration) {
 
     /**
      * The access rules for state-changing requests. {@code credentials} is {@code user:password}. An empty allowlist
@@ -101,6 +106,7 @@ public record RestConfig(
         }
         Optional<String> auth = credentials(section.section("authentication"));
         Section ctlAuth = ctl.section("authentication");
+        TlsFiles outgoing = files(ctl, memberCa(section));
         return new RestConfig(
                 listen,
                 connect,
@@ -114,12 +120,28 @@ public record RestConfig(
                         section.texts("http_extra_headers"),
                         section.texts("https_extra_headers"),
                         choice(ServerTokens.class, section, "server_tokens")),
-                files(ctl, memberCa(section)),
+                outgoing,
                 (int) section.integerOrDefault("thread_pool_size"),
                 (int) section.integerOrDefault("request_queue_size"),
                 ctlAuth.text("username")
                         .flatMap(user -> ctlAuth.text("password").map(password -> user + ":" + password))
-                        .or(() -> auth));
+                        .or(() -> auth),
+                administration(outgoing, section, ctl));
+    }
+
+    /** Where regentctl would verify a member with a configured CA, the agent does that too. */
+    private static TlsFiles administration(TlsFiles outgoing, Section restapi, Section ctl) {
+        if (outgoing.verify() || ctl.flag("insecure")) {
+            return outgoing;
+        }
+        Optional<Path> ca = ctl.text("cacert").or(() -> restapi.text("cafile")).map(Path::of);
+        return new TlsFiles(ca, outgoing.certificates(), outgoing.key(), outgoing.keyPassword(), ca.isPresent());
+    }
+
+    /** Whether a modifying request needs a password or a client certificate. */
+    public boolean authenticatesCallers() {
+        return accessRules.credentials().isPresent()
+                || tls.filter(each -> each.clients() != ClientCertificates.NONE).isPresent();
     }
 
     private static Optional<Path> memberCa(Section section) {

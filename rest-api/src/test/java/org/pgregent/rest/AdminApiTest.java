@@ -52,15 +52,16 @@ import org.pgregent.core.model.NodeName;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.dcs.testkit.FreePorts;
 import org.pgregent.host.StateEntry;
-import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.operations.dispatch.Dispatcher;
 import org.pgregent.operations.dispatch.Draft;
 import org.pgregent.operations.dispatch.Progress;
 import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.operations.maintenance.MaintenanceActions;
-import org.pgregent.rest.client.HttpPeers;
+import org.pgregent.rest.client.MemberTransport;
 
-/** Tests the life of an operation, from {@link Admin} through HTTP to two agents. Only the work itself is a stand-in. */
+/**
+ * Tests the life of an operation, from {@link Admin} through HTTP to two agents. Only the work itself is a stand-in.
+ */
 @Timeout(300)
 class AdminApiTest {
     private static final Duration WAIT = Duration.ofMinutes(2);
@@ -78,16 +79,15 @@ class AdminApiTest {
     private final CountDownLatch begun = new CountDownLatch(1);
     private final CountDownLatch mayEnd = new CountDownLatch(1);
     private TestAgents cluster;
-    private HttpPeers http;
+    private MemberTransport http;
 
     /** This client knows only the standby, so its requests are passed on. */
     private Admin admin;
 
     @BeforeEach
     void startAgents() throws Exception {
-        http = new HttpPeers(
-                new TlsFiles(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false));
-        cluster = new TestAgents(directory, http.transport(() -> PASSWORD));
+        http = transportOf(PASSWORD);
+        cluster = new TestAgents(directory, http);
         start("n1", PASSWORD);
         start("n2", PASSWORD);
         admin = clientOf("n2");
@@ -169,8 +169,7 @@ class AdminApiTest {
     }
 
     private Transport.Response post(String path, String body) throws Exception {
-        return http.transport(() -> PASSWORD)
-                .send(Endpoint.Method.POST, urls.get("n2") + Endpoint.PREFIX + path, Optional.of(body), WAIT);
+        return http.send(Endpoint.Method.POST, urls.get("n2") + Endpoint.PREFIX + path, Optional.of(body), WAIT);
     }
 
     @Test
@@ -360,5 +359,35 @@ class AdminApiTest {
         assertThat(admin.members().paused()).isTrue();
         assertThat(admin.members().leader().map(MemberStatus::name)).contains("n1");
         assertThatThrownBy(() -> admin.rollingRestart(RestartRequest.ALL)).hasMessageContaining("paused");
+    }
+
+    @Test
+    void anAgentThatLetsAnybodyInDoesNotLendItsPassword() throws Exception {
+        String url = urls.get("n1") + Endpoints.MEMBERS.path();
+        Duration timeout = Duration.ofMinutes(1);
+        assertThat(http.send(Endpoint.Method.GET, url, Optional.empty(), timeout)
+                        .status())
+                .isEqualTo(200);
+        assertThat(transportOf(Optional.empty())
+                        .send(Endpoint.Method.GET, url, Optional.empty(), timeout)
+                        .status())
+                .isEqualTo(403);
+    }
+
+    /** Returns the transport of an agent that knows the cluster's password, and asks its callers for this one. */
+    private static MemberTransport transportOf(Optional<String> ownPassword) {
+        RestConfig base =
+                RestFixture.config("127.0.0.1", 1, RestFixture.accessRules(ownPassword, false), Optional.empty());
+        return new MemberTransport(new RestConfig(
+                base.listen(),
+                base.connect(),
+                base.accessRules(),
+                base.tls(),
+                base.headers(),
+                base.outgoing(),
+                base.threads(),
+                base.backlog(),
+                PASSWORD,
+                base.administration()));
     }
 }

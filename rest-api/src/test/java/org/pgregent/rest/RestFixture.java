@@ -90,7 +90,8 @@ public final class RestFixture {
                 noTls,
                 5,
                 5,
-                Optional.empty());
+                Optional.empty(),
+                noTls);
     }
 
     public static AccessRules accessRules(Optional<String> credentials, boolean allowAll) {

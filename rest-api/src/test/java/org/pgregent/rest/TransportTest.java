@@ -165,7 +165,8 @@ class TransportTest {
                     config.outgoing(),
                     config.threads(),
                     config.backlog(),
-                    Optional.empty()));
+                    Optional.empty(),
+                    config.administration()));
             String request = "POST /sigterm HTTP/1.1\r\nConnection: close\r\nOrigin: %s\r\n\r\n";
             assertThat(raw(request.formatted("https://attacker"))).startsWith("HTTP/1.1 403 ");
             assertThat(raw(request.formatted("https://dashboard")))
@@ -278,7 +279,8 @@ class TransportTest {
                 config.outgoing(),
                 config.threads(),
                 backlog,
-                Optional.empty());
+                Optional.empty(),
+                config.administration());
     }
 
     @Test

@@ -154,9 +154,4 @@ public final class HttpFailsafe implements Failsafe {
         return Json.spaced(Map.of(
                 "name", call.name().value(), "conn_url", call.connUrl(), "api_url", call.apiUrl(), "slots", slots));
     }
-
-    /** Returns the current credentials for requests to other members. */
-    public Optional<String> credentials() {
-        return credentials;
-    }
 }

@@ -1,7 +1,6 @@
 package org.pgregent.rest.client;
 
 import java.io.IOException;
-import java.net.ConnectException;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -18,10 +17,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 import javax.net.ssl.SSLException;
-import org.pgregent.admin.protocol.Endpoint;
-import org.pgregent.admin.protocol.Transport;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Lsn;
@@ -46,9 +42,6 @@ public final class HttpPeers implements Peers {
 
     private static final Logger LOG = LoggerFactory.getLogger(HttpPeers.class);
     private static final int BODY_MAX = 1 << 17;
-
-    /** The limit for the administration API, which also carries the data of a restore or an upgrade. */
-    private static final int ADMIN_BODY_MAX = 2 << 20;
 
     private static final int LOGGED_MAX = 2000;
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(3);
@@ -191,23 +184,6 @@ public final class HttpPeers implements Peers {
     /** Whether a member must prove its identity with a certificate. */
     public boolean verifiesMembers() {
         return tlsClient.tlsFiles().verify();
-    }
-
-    /** Returns the transport for the administration API. The password is sent only with requests that need it. */
-    public Transport transport(Supplier<Optional<String>> credentials) {
-        return (method, url, json, timeout) -> {
-            TlsClient now = tlsClient;
-            if (now.tlsFiles().verify() && !url.startsWith("https://")) {
-                throw new ConnectException("restapi.verify_members is on, so nothing is sent without TLS");
-            }
-            URI address = URI.create(url);
-            boolean needsPassword =
-                    method == Endpoint.Method.POST || address.getPath().startsWith(Endpoint.PREFIX);
-            HttpRequest.Builder request = RestRequests.withJson(
-                    method.name(), address, json, needsPassword ? credentials.get() : Optional.empty());
-            HttpResponse<String> response = HttpClients.send(now.client(), request, ADMIN_BODY_MAX, timeout);
-            return new Transport.Response(response.statusCode(), response.body());
-        };
     }
 
     /** Sends a JSON POST request. The future completes or fails within the timeout. */

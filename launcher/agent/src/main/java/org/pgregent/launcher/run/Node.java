@@ -40,6 +40,7 @@ import org.pgregent.rest.RestApi;
 import org.pgregent.rest.RestServer;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
+import org.pgregent.rest.client.MemberTransport;
 import org.pgregent.rest.metrics.Meters;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -351,6 +352,7 @@ public final class Node implements NodeLifecycle {
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
+        injector.getInstance(MemberTransport.class).reconfigure(next.rest());
         injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {
             injector.getInstance(PgClients.class).configure(next.regent().drain());

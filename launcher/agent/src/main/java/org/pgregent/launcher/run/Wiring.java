@@ -68,6 +68,7 @@ import org.pgregent.rest.StatusPage;
 import org.pgregent.rest.client.HttpFailsafe;
 import org.pgregent.rest.client.HttpPeers;
 import org.pgregent.rest.client.HttpRecoveries;
+import org.pgregent.rest.client.MemberTransport;
 import org.pgregent.rest.metrics.Meters;
 
 /** The Guice module that creates the components of one agent, all as singletons. */
@@ -153,8 +154,14 @@ final class Wiring extends AbstractModule {
 
     @Provides
     @Singleton
-    MemberCalls memberCalls(HttpPeers peers, HttpFailsafe failsafe) {
-        return new MemberCalls(config.name(), new Handlers(), peers.transport(failsafe::credentials));
+    MemberTransport memberTransport() {
+        return new MemberTransport(config.rest());
+    }
+
+    @Provides
+    @Singleton
+    MemberCalls memberCalls(MemberTransport transport) {
+        return new MemberCalls(config.name(), new Handlers(), transport);
     }
 
     @Provides
