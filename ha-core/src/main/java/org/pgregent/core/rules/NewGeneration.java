@@ -1,7 +1,10 @@
 package org.pgregent.core.rules;
 
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
+import java.util.function.Function;
 import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.Memory;
@@ -72,12 +75,30 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         if (s.node().shutdownRequested()) {
             return Optional.empty();
         }
-        if (s.iLead() && s.cluster().reachable() && !s.node().mayBeWritable()) {
-            return release(why);
+        boolean leadsWithoutServer =
+                s.iLead() && s.cluster().reachable() && !s.node().mayBeWritable();
+        if (leadsWithoutServer && !s.busy()) {
+            return s.releaseKey(
+                    s.postgres().shutdownCheckpoint(), because("releasing the leader key, because " + why), s.memory());
         }
-        Optional<Decision> synchronous = SyncLeader.mayRun(s) ? SyncLeader.manage(s) : Optional.empty();
-        return synchronous.or(() -> s.waitBecause("starting and deleting nothing, because " + why)
+        return keepServing().or(() -> s.waitBecause("starting and deleting nothing, because " + why)
                 .map(wait -> wait.withRemedy(Remedies.UNREADABLE_GENERATION)));
+    }
+
+    /** Applies those later rules that a running primary needs in order to accept writes, or to make way. */
+    private Optional<Decision> keepServing() {
+        List<Function<Situation, Optional<Decision>>> rules = new ArrayList<>();
+        if (SyncLeader.mayRun(s)) {
+            rules.addAll(List.of(SyncLeader::switchOff, SyncLeader::manage, SyncLeader::admitClients));
+        }
+        rules.add(Drain::finish);
+        if (!s.paused()) {
+            rules.addAll(List.of(FailoverWithoutPrimary::requested, RestartAsLeader::diskHangs));
+        }
+        if (s.iLead() && s.postgres().isPrimary() && !s.busy()) {
+            rules.add(Housekeeping::applyConfiguration);
+        }
+        return rules.stream().flatMap(rule -> rule.apply(s).stream()).findFirst();
     }
 
     private Optional<Decision> abortIfNeeded() {

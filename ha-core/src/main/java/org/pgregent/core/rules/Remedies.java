@@ -73,7 +73,8 @@ final class Remedies {
             + " If all of them are lost, 'regentctl remove' lets the others go on with the former data.";
 
     static final String UNREADABLE_GENERATION =
-            "A later version of pgregent has probably written that record. Install the latest version on this node.";
+            "A later version of pgregent has probably written that record. Install the latest version on this node."
+                    + " If the record is damaged instead, see docs/upgrading.md.";
 
     private Remedies() {}
 }
