@@ -144,10 +144,11 @@ public final class RecoverCommand extends SetupCommand {
 
     private static Evidence readEvidence(ClientConfig config) throws IOException, InterruptedException {
         Path file = StateEntry.EVIDENCE.in(config.stateDir().orElseThrow());
-        String text = LocalMachine.postgres()
-                .run(List.of("cat", file.toString()), new byte[0])
-                .output();
-        return Evidence.of(Json.object(text).orElse(Map.of()));
+        String text = LocalMachine.postgres().read(file).orElse("{}");
+        return Evidence.of(Json.object(text)
+                .orElseThrow(
+                        () -> new SetupException(file + " is damaged, so some machines of the cluster may be unknown."
+                                + " Make sure that all others are down, delete the file, and repeat this command")));
     }
 
     /** Returns the hosts of all other machines, by node name. */

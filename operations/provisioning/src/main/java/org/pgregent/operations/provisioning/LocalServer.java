@@ -127,9 +127,10 @@ public final class LocalServer {
 
     /** Returns the agent's copy of the dynamic configuration, with which it starts if the DCS is empty. */
     public Map<String, Object> dynamicConfiguration() throws IOException, InterruptedException {
-        Subprocess.Result copy =
-                LocalMachine.postgres().run(List.of("cat", dataDir + "/patroni.dynamic.json"), new byte[0]);
-        return Json.object(copy.output()).orElse(Map.of());
+        return LocalMachine.postgres()
+                .read(Path.of(dataDir, "patroni.dynamic.json"))
+                .flatMap(Json::object)
+                .orElse(Map.of());
     }
 
     /** Makes PostgreSQL and a local PgBouncer read the TLS files again. The agent notices new ones by itself. */
