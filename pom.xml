@@ -516,8 +516,7 @@
           <version>2.46.1</version>
           <configuration>
             <java>
-              <openapi4j.version>1.0.7</openapi4j.version>
-    <palantirJavaFormat>
+              <palantirJavaFormat>
                 <version>${palantir-java-format.version}</version>
               </palantirJavaFormat>
               <removeUnusedImports />

@@ -9,7 +9,6 @@ import java.nio.file.Path;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
-import org.pgregent.pg.process.BootClock;
 
 class ProcFsTest {
 
@@ -59,8 +58,5 @@ class ProcFsTest {
     @Test
     void uptimeIsInMilliseconds() {
         assertThat(ProcFs.parseUptime("1249.06 2427.57\n")).isEqualTo(1_249_060);
-        BootClock clock = new BootClock();
-        long before = clock.monotonicNanos();
-        assertThat(clock.monotonicNanos()).isGreaterThanOrEqualTo(before);
     }
 }

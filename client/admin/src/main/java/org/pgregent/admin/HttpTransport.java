@@ -8,7 +8,6 @@ import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.Optional;
 import javax.net.ssl.SSLContext;
-import org.eclipse.jetty.server.Response;
 import org.pgregent.admin.protocol.Endpoint;
 import org.pgregent.admin.protocol.Transport;
 import org.pgregent.host.net.HttpClients;

@@ -14,7 +14,6 @@ import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.host.StateEntry;
-import org.pgregent.operations.backup.LateArchiver;
 import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.DataDirectory;
@@ -23,7 +22,7 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Copies of the WAL files that a former primary could not archive before it became a standby, which deletes them.
- * {@link LateArchiver} archives them. Hard links would not do, because PostgreSQL reuses its files.
+ * {@code LateArchiver} archives them. Hard links would not do, because PostgreSQL reuses its files.
  */
 public record WalSpool(PgConfig config) {
     private static final Logger LOG = LoggerFactory.getLogger(WalSpool.class);
