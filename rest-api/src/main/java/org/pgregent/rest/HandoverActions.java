@@ -3,11 +3,14 @@ package org.pgregent.rest;
 import java.time.Duration;
 import java.util.Optional;
 import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.ManualFailover;
 import org.pgregent.admin.model.NewLeader;
 import org.pgregent.admin.model.OperationKind;
 import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.OutcomeUnknownException;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.protocol.Endpoints;
+import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.Settings;
@@ -27,26 +30,33 @@ public record HandoverActions(Dispatcher dispatcher, HandoverApi handovers) {
                     OperationKind.SWITCHOVER,
                     new FailoverRequest(
                             Optional.of(leader), request.candidate(), Optional.empty(), !request.noDrain(), false),
+                    dispatcher.cluster().read(),
                     origin);
         });
-        dispatcher.operate(
-                Endpoints.FAILOVER,
-                dispatcher.here(),
-                (request, origin) -> start(
-                        OperationKind.FAILOVER,
-                        new FailoverRequest(
-                                Optional.empty(),
-                                Optional.of(request.candidate()),
-                                Optional.empty(),
-                                true,
-                                request.acceptDataLoss()),
-                        origin));
+        dispatcher.operate(Endpoints.FAILOVER, dispatcher.here(), this::failOver);
     }
 
-    private OperationStatus start(OperationKind kind, FailoverRequest request, Origin origin) throws AdminException {
-        HandoverApi.Admitted admitted =
-                handovers.admit(request, dispatcher.cluster().read());
+    private OperationStatus failOver(ManualFailover request, Origin origin) throws AdminException {
+        ClusterView cluster = dispatcher.cluster().read();
+        NodeName candidate = dispatcher.cluster().member(request.candidate()).name();
+        boolean unknownToThePrimary = cluster.leader().isEmpty() && !cluster.failsafeAdmits(candidate);
+        if (unknownToThePrimary && !request.formerPrimaryIsDown()) {
+            throw new RefusedException(
+                    candidate + " is not in the /failsafe key, so the former primary may still accept writes:"
+                            + " make sure that it is down, and set former_primary_is_down");
+        }
+        FailoverRequest failover = new FailoverRequest(
+                Optional.empty(), Optional.of(request.candidate()), Optional.empty(), true, request.acceptDataLoss());
+        return start(OperationKind.FAILOVER, failover, cluster, origin);
+    }
+
+    private OperationStatus start(OperationKind kind, FailoverRequest request, ClusterView seen, Origin origin)
+            throws AdminException {
+        HandoverApi.Admitted admitted = handovers.admit(request, seen);
         return dispatcher.registry().start(kind, origin, progress -> {
+            if (!leaderOf(dispatcher.cluster().read()).equals(leaderOf(seen))) {
+                throw new RefusedException("the leader has changed since the request: see 'regentctl list'");
+            }
             progress.pointOfNoReturn();
             progress.accept("Waiting for the new leader");
             NewLeader leader = handovers.carryOut(admitted);
@@ -54,6 +64,10 @@ public record HandoverActions(Dispatcher dispatcher, HandoverApi handovers) {
             awaitPromotion(new NodeName(leader.name()), admitted.settings());
             return leader;
         });
+    }
+
+    private static Optional<NodeName> leaderOf(ClusterView cluster) {
+        return cluster.leader().map(leader -> leader.name());
     }
 
     /** A member holds the leader key shortly before it accepts writes. */
