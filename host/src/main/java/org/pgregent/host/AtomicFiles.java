@@ -77,6 +77,11 @@ public final class AtomicFiles {
         }
     }
 
+    /** Renames without waiting for the disk. After many such calls, {@link #sync} the directory once. */
+    public static void renameUnsynced(Path from, Path to) throws IOException {
+        Files.move(from, to, StandardCopyOption.ATOMIC_MOVE);
+    }
+
     private static Path draftOf(Path file) {
         return file.resolveSibling(file.getFileName() + ".new");
     }

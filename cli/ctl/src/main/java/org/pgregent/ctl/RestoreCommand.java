@@ -1,5 +1,6 @@
 package org.pgregent.ctl;
 
+import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -12,6 +13,8 @@ import org.pgregent.admin.model.DataReplaced;
 import org.pgregent.admin.model.FailedException;
 import org.pgregent.admin.model.OperationKind;
 import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.Problem.Reason;
+import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.model.ReplaceRequest;
 import org.pgregent.admin.model.Result;
 import org.pgregent.ctl.client.ClusterState;
@@ -142,6 +145,7 @@ final class RestoreCommand extends AdminCommand {
 
     private Result begin(Admin admin, String node) throws CtlException, AdminException, InterruptedException {
         if (target.hasTime()) {
+            requireOnlyTheCopyMissing(admin, node);
             restore(admin, node);
         } else {
             acceptsUntrusted(admin, from);
@@ -151,6 +155,18 @@ final class RestoreCommand extends AdminCommand {
                 review(admin.planReplaceCluster(new ReplaceRequest(Optional.of(node), noDrain))),
                 "Continue?",
                 false);
+    }
+
+    /** A restore can take hours, so the operator learns of any other obstacle first. */
+    private void requireOnlyTheCopyMissing(Admin admin, String node) throws AdminException, InterruptedException {
+        try {
+            admin.planReplaceCluster(new ReplaceRequest(Optional.of(node), noDrain))
+                    .await(Duration.ofMinutes(5));
+        } catch (RefusedException e) {
+            if (e.reason() != Reason.NOT_FOUND) {
+                throw e;
+            }
+        }
     }
 
     /** An operator who has interrupted the command to correct the time must not get the first one. */

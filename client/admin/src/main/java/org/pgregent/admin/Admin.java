@@ -77,7 +77,8 @@ public final class Admin {
 
     /**
      * Returns a client that gives this ID to the operation that it starts. A request that is repeated with the same ID,
-     * even by another process, returns the first operation instead of running again.
+     * even by another process, returns the first operation instead of running again. The member that runs an operation
+     * remembers its ID, so the work can run again elsewhere if that member is lost.
      */
     public Admin withId(String operationId) {
         Call.requireValidId(operationId);

@@ -22,7 +22,7 @@ final class Agents {
     private static final Duration SLOW = Duration.ofSeconds(120);
 
     /** After these refusals, another agent may still accept the request. */
-    private static final Set<Reason> OF_ONE_AGENT = Set.of(Reason.UNAVAILABLE, Reason.UNSUPPORTED);
+    private static final Set<Reason> OF_ONE_AGENT = Set.of(Reason.UNAVAILABLE, Reason.UNSUPPORTED, Reason.FORBIDDEN);
 
     private final List<AgentClient> all;
     private volatile int preferred;
@@ -58,9 +58,9 @@ final class Agents {
     }
 
     private static RefusedException combined(List<RefusedException> refusals) {
-        boolean unsupported = refusals.stream().allMatch(each -> each.reason() == Reason.UNSUPPORTED);
+        boolean mayPass = refusals.stream().anyMatch(each -> each.reason() == Reason.UNAVAILABLE);
         RefusedException combined = new RefusedException(
-                unsupported ? Reason.UNSUPPORTED : Reason.UNAVAILABLE,
+                mayPass ? Reason.UNAVAILABLE : refusals.get(0).reason(),
                 refusals.stream().map(Exception::getMessage).distinct().collect(Collectors.joining("; ")));
         combined.initCause(refusals.get(0));
         return combined;

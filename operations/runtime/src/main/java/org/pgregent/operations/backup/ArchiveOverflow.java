@@ -63,11 +63,12 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
                 disk.usable() >> 20);
         for (String segment : segments) {
             try {
-                AtomicFiles.rename(wal.readyMark(segment), wal.doneMark(segment));
+                AtomicFiles.renameUnsynced(wal.readyMark(segment), wal.doneMark(segment));
             } catch (NoSuchFileException e) {
                 LOG.debug("{} has been archived meanwhile", segment, e);
             }
         }
+        AtomicFiles.sync(wal.doneMark(segments.get(0)).getParent());
         return true;
     }
 

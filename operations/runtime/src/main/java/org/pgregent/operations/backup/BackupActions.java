@@ -4,7 +4,9 @@ import java.util.Comparator;
 import java.util.Optional;
 import org.pgregent.admin.model.DrillRequest;
 import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.RepositoryStatus;
 import org.pgregent.admin.model.Secret;
+import org.pgregent.admin.protocol.Call;
 import org.pgregent.admin.protocol.Endpoint.Empty;
 import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.admin.protocol.Endpoints.MemberRef;
@@ -20,7 +22,7 @@ import org.pgregent.operations.dispatch.Dispatcher;
 public record BackupActions(Dispatcher dispatcher, Backups backups) {
     public void serve() {
         ClusterAccess cluster = dispatcher.cluster();
-        dispatcher.answer(Endpoints.REPOSITORY, call -> backups.section().status());
+        dispatcher.answer(Endpoints.REPOSITORY, this::repository);
         // Only the primary knows how much WAL still waits for the archiver.
         dispatcher.answer(
                 Endpoints.BACKUPS,
@@ -48,6 +50,17 @@ public record BackupActions(Dispatcher dispatcher, Backups backups) {
         servePeers();
     }
 
+    /** A request for one member asks what that member has applied. Any other asks what the DCS has. */
+    private RepositoryStatus repository(Call<Empty> call) throws RefusedException {
+        if (call.only().isEmpty()) {
+            ClusterView view = dispatcher.cluster().bestKnown();
+            if (view.reachable() && view.config().isPresent()) {
+                return BackupSection.of(view).status();
+            }
+        }
+        return backups.section().status();
+    }
+
     private void servePeers() {
         dispatcher.answer(PeerEndpoints.RESTORE_POINT, call -> backups.mark());
         dispatcher.answer(PeerEndpoints.REPOSITORY_KEYS, call -> {
@@ -57,6 +70,10 @@ public record BackupActions(Dispatcher dispatcher, Backups backups) {
         });
         dispatcher.answer(PeerEndpoints.TRY_REPOSITORY, call -> {
             RepositoryTrial trial = call.request();
+            new RepositorySetup(dispatcher).requireProtectedKeys(trial.access());
+            if (backups.section().uses(trial.ref().id())) {
+                throw new RefusedException("the repository with this ID is in use, so its keys are not replaced");
+            }
             return backups.reportsOn(BackupSection.unused(trial.ref(), trial.keepDays()))
                     .prepare(RepositoryLines.of(trial.access()));
         });

@@ -52,6 +52,11 @@ record BackupSection(Map<String, Object> values) {
         return BackupSettings.isTrusted(values);
     }
 
+    /** Whether the nodes need the keys with this ID, for the present repository or for a former one. */
+    boolean uses(String id) {
+        return id.equals(values.get("id")) || former().containsKey(id);
+    }
+
     boolean isAt(String location) {
         return location.equals(values.get("repo"));
     }

@@ -25,6 +25,7 @@ import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.Problem.Reason;
 import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.model.Secret;
+import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.admin.protocol.PeerEndpoints.RepositoryRef;
 import org.pgregent.admin.protocol.PeerEndpoints.RestorePoint;
@@ -276,11 +277,11 @@ public final class Backups implements AutoCloseable {
         switch (task) {
             case BACKUP -> {
                 nextBackup = Deadline.in(RETRY_INTERVAL);
-                startBackup(new BackupRequest(false), Origin.AGENT);
+                startBackup(new BackupRequest(false), Origin.scheduled(Endpoints.BACKUP));
             }
             case DRILL -> {
                 if (restores.hasRoomForDrill(schedule.current().latest().orElseThrow())) {
-                    restores.startDrill(repository, Origin.AGENT);
+                    restores.startDrill(repository, Origin.scheduled(Endpoints.DRILL));
                 }
             }
             case NOTHING -> {}
@@ -447,7 +448,7 @@ public final class Backups implements AutoCloseable {
 
     /** Deletes this node's keys of a repository, unless it is in use. */
     void forget(BackupSettings unused) throws RefusedException, IOException {
-        if (section().status().id().equals(Optional.of(unused.id()))) {
+        if (section().uses(unused.id())) {
             throw new RefusedException("the repository is in use, so its keys are kept");
         }
         Files.deleteIfExists(unused.file(files.config()));

@@ -18,6 +18,7 @@ import org.pgregent.admin.model.Loss;
 import org.pgregent.admin.model.OperationKind;
 import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.RefusedException;
+import org.pgregent.admin.model.RepositoryAccess;
 import org.pgregent.admin.model.RestartRequest;
 import org.pgregent.admin.protocol.Call;
 import org.pgregent.admin.protocol.Endpoint.Empty;
@@ -48,20 +49,19 @@ record RepositorySetup(Dispatcher dispatcher) {
 
     /** Returns the leader. Each agent checks the protection of the keys before it passes them on. */
     MemberView placement(EnableBackups request) throws RefusedException {
-        requireProtectedKeys(request);
+        requireProtectedKeys(request.repository());
         return cluster().leader();
     }
 
-    private void requireProtectedKeys(EnableBackups request) throws RefusedException {
-        if (request.repository().hasSecrets()
-                && !dispatcher.security().verifiesMembers().getAsBoolean()) {
+    void requireProtectedKeys(RepositoryAccess repository) throws RefusedException {
+        if (repository.hasSecrets() && !dispatcher.security().verifiesMembers().getAsBoolean()) {
             throw new RefusedException("the agents send the repository's keys to each other:"
                     + " set up TLS with restapi.verify_members on every node first");
         }
     }
 
     private void admit(EnableBackups request, ClusterView view) throws RefusedException {
-        requireProtectedKeys(request);
+        requireProtectedKeys(request.repository());
         RepositoryLines.of(request.repository());
         if (view.isStandbyCluster() || cluster().settingsOf(view).paused()) {
             throw new RefusedException("backups cannot be enabled in a standby cluster or while the cluster is paused");
@@ -133,13 +133,14 @@ record RepositorySetup(Dispatcher dispatcher) {
                     .equals(planned)) {
                 throw Draft.stale("the repository or the members have changed");
             }
+            unchangedSince(present);
             progress.pointOfNoReturn();
             if (planned.takesOver()) {
                 dispatcher
                         .members()
                         .ask(cluster().leader(), PeerEndpoints.TAKE_OVER_REPOSITORY, trial.ref(), MemberCalls.SLOW);
             }
-            cluster().patchConfig(view, present.enabling(trial, planned.trusted()));
+            cluster().patchConfig(unchangedSince(present), present.enabling(trial, planned.trusted()));
         } catch (RefusedException | FailedException | InterruptedException notWritten) {
             forget(view, trial.ref().id(), progress);
             throw notWritten;
@@ -148,6 +149,15 @@ record RepositorySetup(Dispatcher dispatcher) {
         if (present.isTrusted() || present.isAt(trial.access().location())) {
             present.settings().ifPresent(old -> forget(view, old.id(), progress));
         }
+    }
+
+    /** Reads the configuration again, so that a change of any other setting does not make the switch fail. */
+    private ClusterView unchangedSince(BackupSection planned) throws RefusedException {
+        ClusterView now = cluster().read();
+        if (!BackupSection.of(now).equals(planned)) {
+            throw Draft.stale("the backup settings have changed");
+        }
+        return now;
     }
 
     private Completed takeFirstBackup(RepositoryTrial trial, RepositorySwitch planned, Progress progress)

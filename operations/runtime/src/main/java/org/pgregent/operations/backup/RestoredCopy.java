@@ -76,12 +76,14 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
 
     RestoredContent content() throws PostgresException, IOException {
 
+        String stored = Files.readString(contentFile());
         try {
-            return FORMAT.parse(Files.readString(contentFile()));
+            return FORMAT.parse(stored);
         } catch (IOException e) {
             throw new PostgresException(
-                    "another version of pgregent has made the copy, so its last commit is unknown: "
-                            + "remove it with 'regentctl restore --discard'",
+                    "the last commit of the copy in " + directory() + " is unknown, because another version of"
+                            + " pgregent has made the copy. If 'regentctl backup list' still offers its time,"
+                            + " remove it with 'regentctl restore --discard' and restore it again",
                     e);
         }
     }

@@ -30,6 +30,7 @@ import org.slf4j.LoggerFactory;
 final class LocalOperation implements Progress {
     private static final Logger LOG = LoggerFactory.getLogger(LocalOperation.class);
     private static final int STEPS_KEPT = 20;
+    private static final int JOINED_MAX = 1000;
     private static final int MESSAGE_MAX = 8000;
 
     private final Deque<String> steps = new ArrayDeque<>();
@@ -93,7 +94,7 @@ final class LocalOperation implements Progress {
 
     /** Lets a further request share this operation, if it is still running and its own request fits. */
     synchronized boolean join(Origin further, Predicate<Origin> fits) {
-        if (stopReason.isPresent() || origin.filter(fits).isEmpty()) {
+        if (stopReason.isPresent() || origin.filter(fits).isEmpty() || otherIds.size() >= JOINED_MAX) {
             return false;
         }
         further.id().ifPresent(otherIds::add);

@@ -8,7 +8,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Predicate;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.OperationKind;
@@ -34,6 +38,7 @@ public final class OperationRegistry implements AutoCloseable {
     static final int KEPT_OF_EACH_KIND = 10;
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
+    private static final Duration DISK_TIMEOUT = Duration.ofSeconds(5);
 
     /** @param otherIds those of later requests that have found the operation running */
     record Saved(OperationStatus status, List<String> otherIds) {}
@@ -44,7 +49,7 @@ public final class OperationRegistry implements AutoCloseable {
 
     private final String member;
     private final Path file;
-    private final Object fileLock = new Object();
+    private final Lock fileLock = new ReentrantLock();
     private final List<LocalOperation> operations = new CopyOnWriteArrayList<>();
     private volatile boolean closed;
 
@@ -98,7 +103,7 @@ public final class OperationRegistry implements AutoCloseable {
         LocalOperation operation = new LocalOperation(member, kind, origin);
         operations.add(operation);
         OwnThreads.start("operation", () -> {
-            save();
+            saveUnlessDiskHangs();
             operation.run(body);
             save();
         });
@@ -114,9 +119,17 @@ public final class OperationRegistry implements AutoCloseable {
         }
     }
 
+    /** A hanging disk must not hold up a failover, or let it begin long after its caller has given up. */
+    private void saveUnlessDiskHangs() {
+        CompletableFuture.runAsync(this::save, OwnThreads.named("operation-record"))
+                .completeOnTimeout(null, DISK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                .join();
+    }
+
     /** A failure is only logged, because a full disk must not prevent the operation that frees it. */
     private void save() {
-        synchronized (fileLock) {
+        fileLock.lock();
+        try {
             // The file may already belong to the next agent.
             if (closed) {
                 return;
@@ -125,11 +138,11 @@ public final class OperationRegistry implements AutoCloseable {
             operations.stream()
                     .map(LocalOperation::saved)
                     .forEach(saved -> all.put(saved.status().id(), saved));
-            try {
-                FORMAT.write(file, new History(all));
-            } catch (IOException e) {
-                LOG.warn("A restarted agent would not know the latest operations: {}", e.toString());
-            }
+            FORMAT.write(file, new History(all));
+        } catch (IOException e) {
+            LOG.warn("A restarted agent would not know the latest operations: {}", e.toString());
+        } finally {
+            fileLock.unlock();
         }
     }
 
@@ -183,11 +196,16 @@ public final class OperationRegistry implements AutoCloseable {
         return operations.stream().filter(each -> each.hasId(id)).findFirst();
     }
 
-    /** Waits for a write of the file that has begun. */
+    /** Waits for a write of the file that has begun, unless the disk hangs. */
     @Override
     public void close() {
-        synchronized (fileLock) {
-            closed = true;
+        closed = true;
+        try {
+            if (fileLock.tryLock(DISK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)) {
+                fileLock.unlock();
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         }
         running(Set.of(OperationKind.values())).forEach(operation -> operation.stop(operation.interruption()));
     }

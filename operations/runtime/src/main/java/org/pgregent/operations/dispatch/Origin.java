@@ -23,6 +23,11 @@ public record Origin(Optional<String> id, String action, Record request) {
         return new Origin(call.id(), endpoint.path(), call.request());
     }
 
+    /** Returns the origin of work that the agent has scheduled, and that a request to this endpoint may join. */
+    public static Origin scheduled(Endpoint<?, ?> endpoint) {
+        return new Origin(Optional.empty(), endpoint.path(), new Empty());
+    }
+
     boolean asksTheSameAs(Origin other) {
         return action.equals(other.action) && request.equals(other.request);
     }
@@ -38,10 +43,11 @@ public record Origin(Optional<String> id, String action, Record request) {
     /** Returns the operation that already has this request's ID, unless another request has started it. */
     OperationStatus repeating(OperationStatus earlier) throws RefusedException {
         boolean hasJoinedIt = !id.equals(Optional.of(earlier.id()));
-        if (hasJoinedIt || earlier.request().equals(fields())) {
+        boolean isSameAction = action.equals(earlier.request().get("action"));
+        if (hasJoinedIt ? isSameAction : earlier.request().equals(fields())) {
             return earlier;
         }
-        throw new RefusedException("the ID " + earlier.id() + " belongs to another request, a "
+        throw new RefusedException("the ID " + id.orElse(earlier.id()) + " belongs to another request, a "
                 + earlier.kind().description() + ": use a new ID");
     }
 }

@@ -4,11 +4,14 @@ import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.Confirmation;
 import org.pgregent.admin.model.OperationStatus;
+import org.pgregent.admin.model.OutcomeUnknownException;
 import org.pgregent.admin.model.Plan;
 import org.pgregent.admin.model.Problem.Reason;
 import org.pgregent.admin.model.RefusedException;
@@ -19,8 +22,8 @@ import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * The plans that wait for their confirmation. A destructive operation has no other entry, so no caller can skip its
- * checks. Plans are only in memory, because they may contain a repository's keys. Thread-safe.
+ * The plans that wait for their confirmation. They protect against mistakes, not against an
+ * administrator. Plans are only in memory, because they may contain a repository's keys. Thread-safe.
  */
 final class Plans {
     private static final Duration VALIDITY = Duration.ofHours(1);
@@ -40,6 +43,9 @@ final class Plans {
     private final ClusterAccess cluster;
     private final OperationDirectory directory;
     private final Map<String, Pending> pending = new ConcurrentHashMap<>();
+
+    /** The plans whose write to the DCS was not confirmed, and may still arrive. */
+    private final Set<String> uncertain = ConcurrentHashMap.newKeySet();
 
     Plans(ClusterAccess cluster, OperationDirectory directory) {
         this.cluster = cluster;
@@ -64,7 +70,30 @@ final class Plans {
     }
 
     /** The lock makes the second of two equal confirmations find the operation of the first. */
-    synchronized OperationStatus confirm(Confirmation confirmation)
+    OperationStatus confirm(Confirmation confirmation)
+            throws AdminException, PostgresException, IOException, InterruptedException {
+        String id = confirmation.id();
+        Object lock = Objects.<Object>requireNonNullElse(pending.get(id), this);
+        synchronized (lock) {
+            try {
+                return findOrStart(confirmation);
+            } catch (OutcomeUnknownException e) {
+                uncertain.add(id);
+                throw e;
+            } catch (RefusedException e) {
+                if (uncertain.contains(id)) {
+                    // A refusal promises that nothing happens, but the earlier write may be the very reason for it.
+                    throw new OutcomeUnknownException(
+                            "an earlier confirmation of this plan may have taken effect: see 'regentctl operations'."
+                                    + " This one was refused: " + e.getMessage(),
+                            Optional.of(id));
+                }
+                throw e;
+            }
+        }
+    }
+
+    private OperationStatus findOrStart(Confirmation confirmation)
             throws AdminException, PostgresException, IOException, InterruptedException {
         forgetExpired();
         ClusterView now = cluster.read();
@@ -95,5 +124,6 @@ final class Plans {
     private void forgetExpired() {
         Instant now = cluster.clock().wall();
         pending.values().removeIf(each -> each.plan().expires().isBefore(now));
+        uncertain.retainAll(pending.keySet());
     }
 }

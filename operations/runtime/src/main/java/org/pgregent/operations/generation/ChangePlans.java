@@ -50,9 +50,10 @@ record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
     Dispatcher.Checks ofRestore(ReplaceRequest request, ClusterView view) throws RefusedException {
         admission(view).ofRestore();
         return progress -> {
-            RestoredContent content = backups.restores().describeCopy().content();
             Participants participants = Participants.of(view, dispatcher.members());
             participants.requireNoObstacle();
+            // The copy is checked last, so that a client can learn the other obstacles before it restores one.
+            RestoredContent content = backups.restores().describeCopy().content();
             List<Loss> losses = new ArrayList<>();
             losses.add(new Loss(
                     Loss.Kind.COMMITS,

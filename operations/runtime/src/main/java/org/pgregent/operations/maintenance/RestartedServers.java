@@ -11,6 +11,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.function.Consumer;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.ClusterMembers;
@@ -25,6 +27,7 @@ import org.pgregent.admin.protocol.Endpoint;
 import org.pgregent.admin.protocol.Transport;
 import org.pgregent.core.model.Tags;
 import org.pgregent.host.net.FailureMessages;
+import org.pgregent.host.net.OwnThreads;
 import org.pgregent.host.net.RestRequests;
 
 /**
@@ -205,14 +208,28 @@ public final class RestartedServers implements Nodes {
 
     private Transport.Response post(String node, String path, Map<String, Object> body)
             throws AdminException, InterruptedException {
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
         if (!urls.containsKey(node)) {
             throw Nodes.stepFailed(node + " has joined the cluster during the restart");
         }
+        // The member goes on whether or not anybody waits. A cancellation therefore takes effect after this step,
+        // so that no other restart is admitted during it.
+        CompletableFuture<Transport.Response> response = new CompletableFuture<>();
+        OwnThreads.start("restart-step", () -> {
+            try {
+                response.complete(transport.send(
+                        Endpoint.Method.POST, urls.get(node) + path, Optional.of(ApiJson.text(body)), RESTART_TIMEOUT));
+            } catch (IOException | InterruptedException | RuntimeException e) {
+                response.completeExceptionally(e);
+            }
+        });
         try {
-            return transport.send(
-                    Endpoint.Method.POST, urls.get(node) + path, Optional.of(ApiJson.text(body)), RESTART_TIMEOUT);
-        } catch (IOException e) {
-            throw Nodes.stepFailed(node + " did not answer POST " + path + ": " + FailureMessages.of(e));
+            return response.join();
+        } catch (CompletionException e) {
+            throw Nodes.stepFailed(node + " did not answer POST " + path + ": "
+                    + FailureMessages.of(Objects.requireNonNullElse(e.getCause(), e)));
         }
     }
 }

@@ -22,6 +22,11 @@ final class RollingRestart extends Operation {
     }
 
     @Override
+    public void resume() throws Exception {
+        Upgrade.awaitTheAgents(terminal);
+    }
+
+    @Override
     public void verify(boolean succeeded) throws Exception {
         if (succeeded) {
             require(

@@ -30,12 +30,12 @@ final class Upgrade extends Operation {
         awaitTheAgents(terminal);
     }
 
-    /** The agents complete or abort an upgrade or a replacement without its command. */
+    /** The agents complete or abort an operation without its command. */
     static void awaitTheAgents(Machine terminal) throws IOException, InterruptedException {
         Waiting.until("the agents to end the operation", () -> {
             Thread.sleep(3000);
-            Command status = terminal.start("regentctl upgrade --status", "");
-            return status.exitCode() == 0 && !status.output().contains("is running");
+            Command status = terminal.start("regentctl operations", "");
+            return status.exitCode() == 0 && status.output().contains("are running: 0");
         });
     }
 
