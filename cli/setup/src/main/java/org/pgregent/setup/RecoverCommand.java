@@ -105,7 +105,7 @@ public final class RecoverCommand extends SetupCommand {
         data.readOwnWal();
         Optional<WorkRecord> held = heldWork(config);
         if (held.isPresent()) {
-            terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE FORMER VERSION,"
+            terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE OLD VERSION,"
                     + " and lacks all commits since the upgrade.");
         } else {
             data.readArchive(withoutArchive);

@@ -166,7 +166,7 @@ final class ActionExecutor {
                             Optional.empty(),
                             c.budget().nextTimeout()));
         } else if (action instanceof Action.ForgetFormerCluster forget) {
-            // Register at once, or a standby with the former data would do so, and be elected without the /sync key.
+            // Register at once, or a standby with the old data would do so, and be elected without the /sync key.
             return forgetFormerCluster(c) && claimInitialize(forget.systemId().value(), c);
         } else if (action instanceof Action.WithdrawInitialize withdraw) {
             return written(

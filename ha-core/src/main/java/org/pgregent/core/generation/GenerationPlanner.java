@@ -135,7 +135,7 @@ public record GenerationPlanner(Situation s) {
                 && copy.timeline() <= s.memory().dcs().highestTimeline() + 1) {
             return Optional.of("there has been a promotion since the request");
         } else if (key.kind() == Kind.BACK && iAmSource() && !s.hasData()) {
-            return Optional.of(s.me() + " has lost the former data");
+            return Optional.of(s.me() + " has lost the old data");
         } else if (key.stage() == Stage.CONVERTING
                 && !isYoungerThan(key.request().pause())) {
             return Optional.of("the new data was not complete after "

@@ -242,12 +242,12 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
             Work last = work.orElseThrow();
             if (last.step() == Step.HOLD && last.state() != State.FAILED) {
                 return s.waitBecause(
-                        "this standby keeps the former version until 'regentctl upgrade --finish' or '--back'");
+                        "this standby keeps the old version until 'regentctl upgrade --finish' or '--back'");
             }
-            return run(Step.HOLD, last.change(), "keeping the former data as a way back");
+            return run(Step.HOLD, last.change(), "keeping the old data as a way back");
         }
         if (s.leaderIsUp() && !key.isUnderWay() && work.isEmpty()) {
-            return run(Step.SET_ASIDE, plan.clustersId(), "setting the former data aside, to clone the leader");
+            return run(Step.SET_ASIDE, plan.clustersId(), "setting the old data aside, to clone the leader");
         }
         return await("this node's data is of an earlier generation, so it waits for a leader to clone");
     }
@@ -340,7 +340,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
             return s.then(new Action.Wait(), because("aborted"), s.abandoningStop());
         }
         return stop().or(() -> s.then(
-                new Action.Wait(), because("aborted, so the former data is started again"), entering(Phase.TAKE_BACK)));
+                new Action.Wait(), because("aborted, so the old data is started again"), entering(Phase.TAKE_BACK)));
     }
 
     private Optional<Decision> keepRecords() {

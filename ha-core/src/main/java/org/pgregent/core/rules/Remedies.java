@@ -70,7 +70,7 @@ final class Remedies {
 
     static final String GENERATION = "A restore or an upgrade replaces the cluster's data, and 'regentctl health' shows"
             + " how far it is. If no node with the new data is running, start one."
-            + " If all of them are lost, 'regentctl remove' lets the others go on with the former data.";
+            + " If all of them are lost, 'regentctl remove' lets the others go on with the old data.";
 
     static final String UNREADABLE_GENERATION =
             "A later version of pgregent has probably written that record. Install the latest version on this node."

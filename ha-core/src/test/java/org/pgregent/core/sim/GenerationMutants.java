@@ -34,7 +34,7 @@ final class GenerationMutants {
             misreporting(
                     "generation-keeps-former-data",
                     Invariant.ONE_GENERATION,
-                    "a node takes its former data for that of the committed generation",
+                    "a node takes its old data for that of the committed generation",
                     (cluster, view) -> cluster.generationKey().isEmpty()
                             ? view
                             : new GenerationView(

@@ -63,7 +63,7 @@ class DisasterIT {
         repeated.exitsWith(1);
         n3.await("! ls -d /var/lib/postgresql/15/*next", "");
 
-        // n3 misses the replacement. Alone, it must not lead with its former data.
+        // n3 misses the replacement. Alone, it must not lead with its old data.
         n3.run("systemctl stop pgregent");
         SetupProcess writer = startWriter(n2);
         System.out.println(n1.start(replace, "main\n").succeeds());
@@ -86,7 +86,7 @@ class DisasterIT {
         n3.run("pkill -KILL -f 'restore --replace-[c]luster'");
         n1.awaitTrue("sum(id) = 3 FROM orders");
         n1.awaitStandbys();
-        n1.await(HEALTH, "^OK.*former data");
+        n1.await(HEALTH, "^OK.*old data");
         n1.start(page.block("--discard-former"), "y\n").succeeds();
         cluster.onAll("test -z \"$(find /var/lib/postgresql -name '*.former-*' -o -name '*.regent-next')\"");
 

@@ -79,7 +79,7 @@ class MajorUpgradeIT {
                 upgradeWithAConsumer(command, version);
             }
             n1.await(HEALTH, "^DEGRADED.*upgrade is not finished");
-            assertThat(n1.run("regentctl upgrade --status")).contains("keeps the former version");
+            assertThat(n1.run("regentctl upgrade --status")).contains("keeps the old version");
             System.out.println(n1.start(page.block("--finish"), "y\ny\n").succeeds());
             Machine upgraded = cluster.primary();
             upgraded.awaitTrue("count(*) = 2 FROM pg_replication_slots WHERE slot_name IN ('feed', 'barman')");
@@ -195,7 +195,7 @@ class MajorUpgradeIT {
         held.run("systemctl stop pgregent; : >/run/agent.log; systemctl start pgregent");
         n1.sql("INSERT INTO kept VALUES (-2)");
         second.awaitTrue("count(*) = 1002 AND " + VERSION + " = 18 FROM kept");
-        held.await("cat /run/agent.log", "keeps the former version");
+        held.await("cat /run/agent.log", "keeps the old version");
 
         System.out.println(
                 n1.start(cluster.page("upgrading.md").block("--back"), "main\n").succeeds());
@@ -219,7 +219,7 @@ class MajorUpgradeIT {
         n1.run("systemctl stop pgregent; for action in start promote stop;"
                 + " do sudo -u postgres /usr/lib/postgresql/18/bin/pg_ctl $action -D"
                 + " /var/lib/postgresql/15/ha -l /tmp/log; done; : >/run/agent.log; systemctl start pgregent");
-        n1.await("cat /run/agent.log", "keeps the former version");
+        n1.await("cat /run/agent.log", "keeps the old version");
         n1.start("regentctl upgrade --finish", "y\ny\n").succeeds();
         n1.run("grep 'has run since the upgrade' /run/agent.log");
         assertAllHave(19, 1002);
@@ -246,8 +246,8 @@ class MajorUpgradeIT {
         n2.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
         String upgraded = upgrade.succeeds();
         System.out.println(upgraded);
-        assertThat(upgraded).contains("n3 keeps the former version until about").doesNotContain("for about 9999 h");
-        n1.await(HEALTH, "n3 keeps the former version until about");
+        assertThat(upgraded).contains("n3 keeps the old version until about").doesNotContain("for about 9999 h");
+        n1.await(HEALTH, "n3 keeps the old version until about");
 
         String back = "regentctl upgrade --back";
         n1.run("regentctl edit-config --force -p shared_preload_libraries=auto_explain");
@@ -329,7 +329,7 @@ class MajorUpgradeIT {
         }
         n3.await(HEALTH, "regent recover");
         long began = System.nanoTime();
-        assertThat(n3.start("regent recover", "main\n").succeeds()).contains("FORMER VERSION");
+        assertThat(n3.start("regent recover", "main\n").succeeds()).contains("OLD VERSION");
         GuideCluster.printTime("recovering the last machine", began);
         assertThat(n3.sql("INSERT INTO kept VALUES (4); SELECT sum(id), " + VERSION + " FROM kept"))
                 .isEqualTo("5|15");

@@ -65,7 +65,7 @@ record GenerationChecks(Survey survey, GenerationKey key) {
                             survey.cluster().optime().orElse(Lsn.ZERO));
             return List.of(Finding.warning(
                             Check.GENERATION,
-                            "The upgrade is not finished: %s keeps the former version %s"
+                            "The upgrade is not finished: %s keeps the old version %s"
                                     .formatted(key.held().orElseThrow().value(), end),
                             "Run 'regentctl upgrade --finish', or '--back'")
                     .about(key.held().orElseThrow().value()));
@@ -78,7 +78,7 @@ record GenerationChecks(Survey survey, GenerationKey key) {
         }
         return List.of(Finding.notice(
                 Check.GENERATION,
-                "The cluster's former data takes space on " + Finding.list(keeping, "and"),
+                "The cluster's old data takes space on " + Finding.list(keeping, "and"),
                 "When you no longer need it, run 'regentctl "
                         + (key.kind() == Kind.RESTORE ? "restore --discard-former'" : "upgrade --finish'")));
     }

@@ -115,7 +115,7 @@ class KubernetesPageIT {
             node.run("kubectl delete pods -l cluster-name=pg");
             load.awaitWrite();
             node.await("the held standby", () -> node.run("kubectl logs -l cluster-name=pg --tail=-1")
-                    .contains("keeps the former version"));
+                    .contains("keeps the old version"));
             node.await("the other standby", () -> node.run(ctl + "list").contains("streaming"));
             System.out.println(node.run(ctl + "upgrade --finish --force"));
             load.verify();
