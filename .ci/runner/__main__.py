@@ -14,7 +14,7 @@ from .catalog import ROOT, SUITES, Mistake, Tree
 from .coverage import Coverage
 from .jobs import CORES, FreezeWatch, Scheduler, in_running_order, jobs_for
 from .results import Results
-from .tools import install_tools
+from .tools import check_scripts, install_tools
 from .workplace import Workplace
 
 LIMIT_MINUTES = {"gate": 10, "ci": 25, "all": 75, "release": 90}
@@ -183,6 +183,8 @@ def summarize(wanted, jobs, notes, minutes):
 def main():
     wanted = parse(sys.argv[1:])
     tree = Tree()
+    if wanted.lint and not (wanted.list or wanted.status):
+        check_scripts(ask=not wanted.yes)
     if wanted.only_build:
         lock_checkout()
         Build(tree).update(wanted.lint, shortcut=False)

@@ -24,6 +24,12 @@ def groups_for(tests, tree):
     return [group for group, use in USES.items() if any(re.search(use, text) for text in texts)]
 
 
+def check_scripts(ask):
+    for command in (["bin/dev/install-test-tools", *(["--ask"] if ask else []), "lint"], ["bin/dev/check-scripts"]):
+        if subprocess.run(command, cwd=ROOT, check=False).returncode:
+            raise Mistake("the check of the shell scripts failed, see above; no test was run")
+
+
 def install_tools(tests, tree, ask):
     groups = groups_for(tests, tree)
     if not groups:

@@ -81,6 +81,7 @@ look() {
         return
     fi
     rest=${line##*) } comm=${line#*(} comm=${comm%)*}
+    # shellcheck disable=SC2206 # The fields are split on purpose.
     local -a f=($rest)
     state=${f[0]} ppid=${f[1]} start=${f[19]}
     [[ $state != [ZXx] ]]

@@ -1,3 +1,4 @@
+# shellcheck shell=dash
 # Runs the included PgBouncer for as long as it leads to the primary. It outlives the agent, so that a restart of the agent
 # disconnects no client. PgBouncer is stopped otherwise, because libpq tries the next host only if the port is closed.
 #
