@@ -28,8 +28,8 @@ public class CtlReferenceTest {
 
             `bin/regentctl` (or `java -jar pgregent.jar ctl`) shows the state of a cluster and sends requests to its
             agents. It replaces `patronictl`: it has the same commands, options, tables, prompts, messages and exit
-            codes, and works with both Patroni and pgregent members. It adds the commands `explain`, `watch`, `check`
-            and `rollout`.
+            codes, and works with both Patroni and pgregent members. It adds commands for health checks, backups,
+            restores and upgrades, which use the [administration API](api.md).
 
             ## Connecting to a cluster
 
