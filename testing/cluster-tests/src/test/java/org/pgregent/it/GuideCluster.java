@@ -222,6 +222,11 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
         return SetupProcess.start(directory, List.of(command), Map.of(), "").succeeds();
     }
 
+    /** Returns the directory that the machines see as /mnt/shared. */
+    Path shared() {
+        return directory;
+    }
+
     DocPage page(String name) throws IOException {
         return new DocPage(name, directory);
     }

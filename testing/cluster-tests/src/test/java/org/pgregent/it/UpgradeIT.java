@@ -2,13 +2,9 @@ package org.pgregent.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.io.File;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.TreeMap;
-import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -31,7 +27,7 @@ class UpgradeIT {
 
     @Test
     void upgradesAndDowngradesOneAgentAtATime() throws Exception {
-        String former = build().toString();
+        String former = EarlierBuild.jar(OLD_VERSION_COMMIT, directory).toString();
         String present = BuildArtifacts.jar().toString();
         try (ClusterHarness harness =
                 ClusterHarness.create("upgrade", 3, ClusterHarness.SHORT_TTL).withUnauthenticatedDcs()) {
@@ -118,36 +114,5 @@ class UpgradeIT {
             starts.put(node, harness.awaitValue(node, OperationsIT.START_TIME_QUERY));
         }
         return starts;
-    }
-
-    /** Builds the former version from this repository's history and returns its jar. */
-    private Path build() throws IOException, InterruptedException {
-        File here = Path.of("").toAbsolutePath().toFile();
-        Path sources = Files.createDirectory(directory.resolve("sources"));
-        String archive = directory.resolve("sources.tar").toString();
-        run(
-                here,
-                "bash",
-                "-c",
-                "git -C \"$(git rev-parse --show-toplevel)\" archive -o " + archive + " " + OLD_VERSION_COMMIT);
-        run(here, "tar", "-xf", archive, "-C", sources.toString());
-        run(sources.toFile(), "mvn", "-B", "-ntp", "-q", "-DskipTests", "-pl", "launcher/bundle", "-am", "package");
-        return Files.copy(
-                sources.resolve("launcher/target/pgregent.jar"),
-                directory.resolve("pgregent-" + OLD_VERSION_COMMIT + ".jar"));
-    }
-
-    private void run(File where, String... command) throws IOException, InterruptedException {
-        Path output = directory.resolve("output.txt");
-        Process process = new ProcessBuilder(command)
-                .directory(where)
-                .redirectErrorStream(true)
-                .redirectOutput(output.toFile())
-                .start();
-        boolean exited = process.waitFor(15, TimeUnit.MINUTES);
-        assertThat(exited && process.exitValue() == 0)
-                .as(String.join(" ", command) + "\n" + Files.readString(output) + "\nA clone without history lacks "
-                        + OLD_VERSION_COMMIT + ": git fetch --unshallow")
-                .isTrue();
     }
 }
