@@ -271,6 +271,11 @@
       </dependency>
       <dependency>
         <groupId>org.openapi4j</groupId>
+        <artifactId>openapi-core</artifactId>
+        <version>${openapi4j.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>org.openapi4j</groupId>
         <artifactId>openapi-parser</artifactId>
         <version>${openapi4j.version}</version>
       </dependency>

@@ -17,7 +17,9 @@ import org.openapi4j.parser.OpenApi3Parser;
 import org.pgregent.admin.model.Problem.Reason;
 import org.pgregent.admin.protocol.Endpoints;
 
-/** Checks docs/openapi.yaml, and the reference that is made from it. {@code bin/dev/write-reference} regenerates both. */
+/**
+ * Checks docs/openapi.yaml, and the reference that is made from it. {@code bin/dev/write-reference} regenerates both.
+ */
 class ApiReferenceTest {
     private static final Path DESCRIPTION = Path.of("../docs/openapi.yaml");
     private static final Path REFERENCE = Path.of("../docs/api-reference.md");

@@ -110,8 +110,8 @@ public class CtlReferenceTest {
         text.append(
                 spec.args().stream()
                                         .allMatch(arg -> arg.hidden()
-                                                || arg instanceof OptionSpec option
-                                                        && (option.usageHelp() || option.versionHelp()))
+                                                || (arg instanceof OptionSpec option
+                                                        && (option.usageHelp() || option.versionHelp())))
                                 && !spec.qualifiedName().startsWith("regentctl")
                         ? ""
                         : "| | |\n| --- | --- |\n");

@@ -17,9 +17,10 @@ import org.pgregent.core.model.Versioned;
  * The tokens of a {@link Scenario} for generations. The change has the ID 5, and its data begins timeline 9.
  *
  * <pre>
- * generation stage=COMMITTED held=n3   the fields of the key; by default n1 restores, and n1 and n2 are members and
- * holders node new work=PREPARE/DONE data      it has recorded the new generation; its last step; it has the new data.
- * Members likewise memory stage=20s replacing           the age of the stage; the planned stop is for the change
+ * generation stage=COMMITTED held=n3   the key's fields; by default n1 restores, and n1 and n2 are members and holders
+ * node new work=PREPARE/DONE data      it has recorded the new generation; its last step; it has the new data
+ * member n2 new data                   the same tokens for another member
+ * memory stage=20s replacing           the age of the stage; the planned stop is for the change
  * </pre>
  */
 final class GenerationTokens {

@@ -370,7 +370,7 @@ final class Scenario {
         // A primary keeps its floor up to date, unless the scenario is about that.
         if (!cluster.has("patroni-status")
                 && (cluster.has("floor")
-                        || node.has("primary") && !fields.isEmpty() && !config.containsKey("standby_cluster"))) {
+                        || (node.has("primary") && !fields.isEmpty() && !config.containsKey("standby_cluster")))) {
             fields.put(
                     StatusView.FLOORS,
                     StatusView.floorsField(

@@ -111,7 +111,7 @@ final class FailoverRequests {
 
     /** A pause does not cancel a switchover whose winner has the leader key, because no primary would be left. */
     boolean mayBePromotedInPause(SimNode node) {
-        return named(node) || switchoverWinner.equals(Optional.of(node)) && isOpenSwitchoverPending();
+        return named(node) || (switchoverWinner.equals(Optional.of(node)) && isOpenSwitchoverPending());
     }
 
     private boolean isOpenSwitchoverPending() {
@@ -186,7 +186,7 @@ final class FailoverRequests {
     private void withoutLeader(SplittableRandom random) {
         boolean mayRun = cluster.nodes().stream().anyMatch(n -> n.postgres().isPrimaryOrBecoming());
         boolean unlisted = cluster.nodes().stream().anyMatch(cluster.failsafe()::isOutside);
-        if (cluster.setup().hasOnlyHarmlessFaults() || (cluster.operator().isPaused() || unlisted) && mayRun) {
+        if (cluster.setup().hasOnlyHarmlessFaults() || ((cluster.operator().isPaused() || unlisted) && mayRun)) {
             return;
         }
         List<SimNode> nodes = cluster.nodes();
@@ -285,7 +285,7 @@ final class FailoverRequests {
         // In synchronous mode a leader may release the leader key after primary_stop_timeout without waiting for a
         // successor, because the /sync key protects the acknowledged commits. Skip the check in that case.
         boolean timedOut = cluster.syncGuarantee().isActive() && cluster.setup().stopTimeout() > 0 && !old.handsOver();
-        if (!old.handsOver() && !(shuttingDown && wrote) || timedOut) {
+        if ((!old.handsOver() && !(shuttingDown && wrote)) || timedOut) {
             return;
         }
         handovers += shuttingDown ? 0 : 1;

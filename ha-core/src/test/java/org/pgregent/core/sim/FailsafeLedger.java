@@ -71,7 +71,7 @@ final class FailsafeLedger {
      * failsafe promise to it (not to be promoted) ends early.
      */
     void answered(SimNode member, PeerAnswers.PeerAnswer answer) {
-        if (answer.down() || answer.reachable() && !answer.writable()) {
+        if (answer.down() || (answer.reachable() && !answer.writable())) {
             boundUntil.remove(new Pair(member.name(), answer.name().value()));
         }
     }

@@ -66,7 +66,7 @@ final class FloorLedger {
         if (cluster.failoverRequests().wasForcedLately(node)) {
             forget();
         } else if (!cluster.operator().wantsSynchronousMode()
-                || !cluster.syncGuarantee().isActive() && !cluster.setbacks().isUnderWay()) {
+                || (!cluster.syncGuarantee().isActive() && !cluster.setbacks().isUnderWay())) {
             floors.removeIf(Published::synchronous);
         }
     }

@@ -258,13 +258,13 @@ final class GenerationChanges {
         return !enabled
                 ? Optional.empty()
                 : cluster.nodes().stream()
-                        .filter(node ->
-                                node.postgres().acceptsWrites() && (!isCurrent(node) || key.stage() == Stage.COMMITTED)
-                                        || node.postgres().isAlive()
-                                                && node.generations()
-                                                        .work
-                                                        .filter(Work::usesDataDirectory)
-                                                        .isPresent())
+                        .filter(node -> (node.postgres().acceptsWrites()
+                                        && (!isCurrent(node) || key.stage() == Stage.COMMITTED))
+                                || (node.postgres().isAlive()
+                                        && node.generations()
+                                                .work
+                                                .filter(Work::usesDataDirectory)
+                                                .isPresent()))
                         .map(node -> node.name() + " runs at " + node.postgres().wal + ", but the generation is " + key)
                         .findFirst();
     }

@@ -387,7 +387,7 @@ final class Ledger {
         boolean holder = write.holder().equals(author);
         // If an operator deleted the leader key, the leader may not know it yet, so its conditional writes are still
         // allowed.
-        boolean keyDeleted = write.holder().isEmpty() && cluster.faults().leaderKeyLostRecently()
+        boolean keyDeleted = (write.holder().isEmpty() && cluster.faults().leaderKeyLostRecently())
                 || cluster.faults().mistakes().lostLeaderKeyRecently(cluster.node(write.writer()));
         boolean lateButConditional = write.guarded() && (write.holderWhenSent().equals(author) || keyDeleted);
         boolean allowed =
@@ -401,7 +401,7 @@ final class Ledger {
                     // While there is no leader, any node may delete a scheduled switchover. Allow such a write for one
                     // more HA cycle after an election, because the writer may not have seen the new leader yet.
                     case "failover" ->
-                        holder || lateButConditional || write.guarded() && leaderSince() < longestCycle();
+                        holder || lateButConditional || (write.guarded() && leaderSince() < longestCycle());
                     case "regent_generation" -> write.guarded();
                     default -> holder || lateButConditional;
                 };

@@ -173,10 +173,10 @@ final class Liveness {
         if (waited < Setup.PRIMARY_START_TIMEOUT * SECOND && (pg.recoveryNanos > 0 || pg.awaitsSnapshot())) {
             return true;
         }
-        return (pg.recoveryNanos > 0 || pg.diskFull() && pg.wal != null)
+        return (pg.recoveryNanos > 0 || (pg.diskFull() && pg.wal != null))
                 && (living.stream().noneMatch(node -> couldReplace(node, pg))
-                        || cluster.syncGuarantee().isActive()
-                                && !cluster.syncGuarantee().canElect(living));
+                        || (cluster.syncGuarantee().isActive()
+                                && !cluster.syncGuarantee().canElect(living)));
     }
 
     /**
@@ -194,7 +194,7 @@ final class Liveness {
                 .flatMap(node -> cluster.dcs().member(node.name()).stream())
                 .anyMatch(key -> key.contains("\"starting\"")
                         || key.contains("\"crashed\"")
-                        || key.contains("\"stopped\"") && !key.contains("uninitialized"));
+                        || (key.contains("\"stopped\"") && !key.contains("uninitialized")));
     }
 
     /**

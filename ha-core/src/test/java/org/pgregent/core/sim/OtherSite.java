@@ -184,8 +184,8 @@ final class OtherSite {
                 .filter(node -> !node.isAgentResponsive()
                         || !node.postgres().isReplica()
                         || !node.postgres().wal.isPrefixOf(end)
-                        || !cluster.readsArchive(node)
-                                && !(node.postgres().streaming && end.isPrefixOf(node.postgres().wal)))
+                        || (!cluster.readsArchive(node)
+                                && !(node.postgres().streaming && end.isPrefixOf(node.postgres().wal))))
                 .findFirst()
                 .map(node -> node.name() + " is at " + node.postgres().wal + ", the source at " + end + ": "
                         + node.lastReason());

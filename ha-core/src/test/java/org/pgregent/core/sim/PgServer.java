@@ -181,7 +181,7 @@ final class PgServer {
     }
 
     boolean isUnresponsive() {
-        return hasDeadDisk && !readsWork || unresponsiveUntil > scheduler.now() || rejectsUntil > scheduler.now();
+        return (hasDeadDisk && !readsWork) || unresponsiveUntil > scheduler.now() || rejectsUntil > scheduler.now();
     }
 
     boolean rejectsAgent() {
@@ -193,7 +193,7 @@ final class PgServer {
 
     /** Returns whether the agent can query the role, timeline and WAL position. */
     boolean reportsPosition() {
-        return state == State.RUNNING && (!isUnresponsive() || rejectsAgent() && admitsReplication);
+        return state == State.RUNNING && (!isUnresponsive() || (rejectsAgent() && admitsReplication));
     }
 
     /** Records that a standby has confirmed all WAL up to {@code lsn}. */
@@ -442,7 +442,7 @@ final class PgServer {
         // Simulate a slow promotion: a standby that is far behind first replays all WAL, which may take minutes and
         // cannot be interrupted. A third of the slow promotions make no replay progress at all.
         boolean slowly = slowPromoteUntil > scheduler.now();
-        replayStalled = hangs || slowly && cluster.random().nextInt(3) == 0;
+        replayStalled = hangs || (slowly && cluster.random().nextInt(3) == 0);
         long slow = Math.max(backlogNanos, slowly ? cluster.random().nextLong(120_000 * MILLI) : 0);
         cluster.trace().add(node.name(), "postgres: promotion requested at " + wal);
         cluster.ledger().promotionRequested(node, Math.max(next, nextTimeline()));

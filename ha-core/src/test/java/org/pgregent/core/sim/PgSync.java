@@ -205,7 +205,7 @@ final class PgSync {
 
     private boolean seemsToReplay() {
         PgServer pg = node.postgres();
-        return isReplaying() || restoresSlowly && !triedToStream && pg.upstream.isEmpty() && pg.isReplica();
+        return isReplaying() || (restoresSlowly && !triedToStream && pg.upstream.isEmpty() && pg.isReplica());
     }
 
     Lsn reportedPosition() {
@@ -228,8 +228,8 @@ final class PgSync {
         replies.entrySet().removeIf(reply -> {
             SimNode standby = cluster.node(reply.getKey());
             return now() - reply.getValue().at() > WAL_SENDER_TIMEOUT
-                    || seesResets && cluster.faults().isOn()
-                    || cluster.replication().reaches(node, standby) && !standby.isFrozen();
+                    || (seesResets && cluster.faults().isOn())
+                    || (cluster.replication().reaches(node, standby) && !standby.isFrozen());
         });
         PgServer pg = node.postgres();
         pg.connected.forEach((name, lsn) -> replies.put(name, new Reply(lsn, now())));
@@ -263,7 +263,7 @@ final class PgSync {
                 waiting,
                 clientsHeld,
                 newClone,
-                seemsToReplay() || pg.rejectsAgent() && pg.isReplica(),
+                seemsToReplay() || (pg.rejectsAgent() && pg.isReplica()),
                 false);
     }
 }

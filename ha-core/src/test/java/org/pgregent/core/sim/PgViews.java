@@ -51,7 +51,7 @@ final class PgViews {
                 pg.streaming && pg.reportsPosition() ? Optional.of("streaming") : Optional.empty(),
                 answers ? replicas(pg) : List.of(),
                 answers ? slots(node) : List.of(),
-                role.equals(Optional.of(Role.PRIMARY)) || role.isPresent() && !pg.streaming ? history(pg) : List.of(),
+                role.equals(Optional.of(Role.PRIMARY)) || (role.isPresent() && !pg.streaming) ? history(pg) : List.of(),
                 Map.of(),
                 configuration,
                 answers ? Optional.of(SimClock.EPOCH.plusNanos(pg.startedAt)) : Optional.empty(),
@@ -63,8 +63,8 @@ final class PgViews {
     private static PostgresView.Disk disk(SimNode node, boolean answers) {
         PgServer pg = node.postgres();
         boolean read =
-                !pg.isAlive() && control(node).filter(Control::wasPrimary).isPresent()
-                        || answers && pg.sync.isReplaying();
+                (!pg.isAlive() && control(node).filter(Control::wasPrimary).isPresent())
+                        || (answers && pg.sync.isReplaying());
         boolean primary = answers && !pg.standbySignal;
         return new PostgresView.Disk(
                 read

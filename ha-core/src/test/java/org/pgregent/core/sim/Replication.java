@@ -70,7 +70,7 @@ final class Replication {
         }
         SimNode source = cluster.node(standby.upstream.get().host());
         PgServer upstream = source.postgres();
-        boolean sends = upstream.state == State.RUNNING || wasStreaming && upstream.sendsRemainingWal();
+        boolean sends = upstream.state == State.RUNNING || (wasStreaming && upstream.sendsRemainingWal());
         if (!sends
                 || source == node
                 || source.isFrozenForLong()

@@ -66,7 +66,7 @@ final class Scheduler {
      */
     static void loggedAnError(String line, Throwable thrown) {
         Scheduler scheduler = OF_THIS_THREAD.get();
-        if (scheduler == null || scheduler.current != null && scheduler.current.isKilled()) {
+        if (scheduler == null || (scheduler.current != null && scheduler.current.isKilled())) {
             return;
         }
         StringBuilder text = new StringBuilder(line);

@@ -298,9 +298,9 @@ final class SimCluster {
                                 .branch()
                                 .hasConflictingTimelineWith(
                                         primary.postgres().wal.branch())
-                        || formerPrimary
+                        || (formerPrimary
                                 && node.reports("both began timeline")
-                                && timelineUses.getOrDefault(pg.wal.branch().timeline(), 0) > 1);
+                                && timelineUses.getOrDefault(pg.wal.branch().timeline(), 0) > 1));
     }
 
     /** Returns the number of nodes that wait for an operator because their timeline number was used twice. */

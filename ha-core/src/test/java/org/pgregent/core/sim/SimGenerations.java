@@ -50,8 +50,8 @@ final class SimGenerations implements Generations {
             cluster.violated(Invariant.ONE_GENERATION, node.name() + " moves the data directory of a running server");
         }
         boolean uses = moves
-                || step == Step.CONVERT && view.change().request().isSource(node.localName())
-                || step == Step.UNDO && work.orElseThrow().usesDataDirectory();
+                || (step == Step.CONVERT && view.change().request().isSource(node.localName()))
+                || (step == Step.UNDO && work.orElseThrow().usesDataDirectory());
         Work running = new Work(
                 change,
                 step,

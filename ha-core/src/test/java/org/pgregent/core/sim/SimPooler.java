@@ -114,7 +114,7 @@ final class SimPooler {
                 }
                 boolean sameLeader = applied.flatMap(PoolerPlan::leader).equals(plan.leader());
                 applied = Optional.of(plan);
-                setPaused(node, plan.drain().isPresent() || paused && resumesOnlyForNewLeader && sameLeader);
+                setPaused(node, plan.drain().isPresent() || (paused && resumesOnlyForNewLeader && sameLeader));
                 if (paused) {
                     cluster.scheduler()
                             .at(Math.max(transactionsEndAt, cluster.scheduler().now()), waker);

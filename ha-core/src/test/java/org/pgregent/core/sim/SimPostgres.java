@@ -497,7 +497,7 @@ final class SimPostgres extends SimPort implements Postgres {
     }
 
     private void requireFillable(String what) throws PostgresException {
-        if (pg.isUnreadable() || pg.dataDir != DataDir.EMPTY && pg.dataDir != DataDir.UNFINISHED) {
+        if (pg.isUnreadable() || (pg.dataDir != DataDir.EMPTY && pg.dataDir != DataDir.UNFINISHED)) {
             throw new PostgresException(what + ": the data directory is not empty");
         }
         if (pg.diskFull()) {

@@ -244,7 +244,7 @@ final class SyncGuarantee {
                                     .toList();
                             boolean connected = voters.stream().allMatch(one -> voters.stream()
                                     .allMatch(other -> cluster.replication().reaches(one, other)));
-                            return eligible.contains(now.leader()) || connected && voters.size() > now.quorum();
+                            return eligible.contains(now.leader()) || (connected && voters.size() > now.quorum());
                         })
                         .isPresent();
     }
@@ -259,7 +259,7 @@ final class SyncGuarantee {
         boolean canFailOver = key.filter(
                         now -> now.leader() == primary && now.voters().size() > now.quorum())
                 .isPresent();
-        return cluster.operator().wantsSynchronousMode() != canFailOver || !canFailOver && !pg.sync.inFile.isEmpty()
+        return cluster.operator().wantsSynchronousMode() != canFailOver || (!canFailOver && !pg.sync.inFile.isEmpty())
                 ? Optional.of("the /sync key or synchronous_standby_names does not match synchronous_mode")
                 : Optional.empty();
     }

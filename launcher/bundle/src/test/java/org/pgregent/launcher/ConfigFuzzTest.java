@@ -119,7 +119,7 @@ class ConfigFuzzTest {
             if (line.isBlank()
                     || line.contains("\tat ")
                     || line.contains("java.lang.")
-                    || secrets && line.contains(SECRET)) {
+                    || (secrets && line.contains(SECRET))) {
                 assertThat(line).as(input).isNotBlank().doesNotContain("\tat ", "java.lang.", SECRET);
             }
         }

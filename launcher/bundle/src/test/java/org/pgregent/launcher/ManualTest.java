@@ -67,7 +67,7 @@ class ManualTest {
                 while (link.find()) {
                     Path target = link.group(1).isEmpty() ? page : page.resolveSibling(link.group(1));
                     if (!Files.exists(target)
-                            || link.group(2) != null && !anchors(target).contains(link.group(2))) {
+                            || (link.group(2) != null && !anchors(target).contains(link.group(2)))) {
                         broken.add(page.getFileName() + ": " + link.group());
                     }
                 }

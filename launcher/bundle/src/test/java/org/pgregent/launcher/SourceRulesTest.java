@@ -105,7 +105,7 @@ class SourceRulesTest {
                 .isEmpty();
     }
 
-    /** The other classes have loops that run as long as the agent does. */
+    /** The other classes have loops that run as long as the agent does, or a thread that helps an operation. */
     @Test
     void longWorkIsAnOperation() {
         assertThat(classesWith("operations/runtime", "new Thread\\(|Executors\\.|OwnThreads\\.(start|named)"))
@@ -115,7 +115,9 @@ class SourceRulesTest {
                         "Backups",
                         "IncludedPooler",
                         "PgBouncer",
-                        "PgGenerations");
+                        "PgGenerations",
+                        "RestartedServers",
+                        "UntrustedCode");
     }
 
     /** Health checks have deadlines of their own, and a rolling restart uses Patroni's endpoints. */

@@ -86,7 +86,7 @@ final class WriteAudit {
             List<String> written = term.acks().stream()
                     .map(ack -> row(ack.node(), ack.number()))
                     .toList();
-            boolean excused = tailMayBeLost && disrupted.contains(term.name()) || termsMayOverlap;
+            boolean excused = (tailMayBeLost && disrupted.contains(term.name())) || termsMayOverlap;
             if (excused && !term.name().equals(primary)) {
                 for (int i = written.size() - 1; i >= 0 && !rows.contains(written.get(i)); i--) {
                     excusedRows.add(written.get(i));

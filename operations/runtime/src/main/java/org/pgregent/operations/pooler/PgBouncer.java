@@ -50,7 +50,7 @@ final class PgBouncer implements AutoCloseable {
     private static final int RESUMES_ON_SHARED_PORT = 64;
 
     private static final Duration PROMOTION_POLL = Duration.ofMillis(10);
-    private static final long POLL_MILLIS = 20;
+    private static final Duration POLL = Duration.ofMillis(20);
     private static final long RETRY_MILLIS = 1000;
 
     private final PoolerConfig config;
@@ -273,7 +273,7 @@ final class PgBouncer implements AutoCloseable {
             // PAUSE returns when the transactions have finished, but at once if another agent was first.
             if (!setPaused(statement, true)) {
                 while (hasServers(statement, "sv_active")) {
-                    Thread.sleep(POLL_MILLIS);
+                    Deadline.in(POLL).pause(POLL);
                 }
             }
             LOG.info("Paused pooler {}", config.console());
@@ -333,7 +333,7 @@ final class PgBouncer implements AutoCloseable {
         Deadline deadline = Deadline.in(most);
         Optional<PoolerPlan> plan = wanted();
         while (isCurrent(plan) && !deadline.hasPassed() && hasServers(statement, "sv_login")) {
-            Thread.sleep(POLL_MILLIS);
+            deadline.pause(POLL);
         }
     }
 
@@ -395,7 +395,7 @@ final class PgBouncer implements AutoCloseable {
                 warn("going on without a successful test login for pooler " + config.console() + ": " + failure.get());
                 return true;
             }
-            if (!awaitChange(Optional.of(plan), POLL_MILLIS).equals(Optional.of(plan))) {
+            if (!awaitChange(Optional.of(plan), POLL.toMillis()).equals(Optional.of(plan))) {
                 return false;
             }
         }
