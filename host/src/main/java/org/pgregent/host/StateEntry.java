@@ -4,6 +4,8 @@ import java.nio.file.Path;
 
 /** All files and directories in an agent's state directory. A later agent must find them, so no name may change. */
 public enum StateEntry {
+    /** The version of the other entries; see {@link StateFormat}. */
+    FORMAT("format"),
     /** Only the agent that has locked this file uses the directory. */
     LOCK("agent.lock"),
     /** The cluster to which the data directory belongs, and the machine that recorded that. */

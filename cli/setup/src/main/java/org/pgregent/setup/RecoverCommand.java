@@ -193,6 +193,7 @@ public final class RecoverCommand extends SetupCommand {
 
     /** Returns this node's part in an upgrade, if it is the standby that keeps the old version. */
     private static Optional<WorkRecord> heldWork(ClientConfig config) throws IOException, InterruptedException {
+        LocalMachine.requireKnownFormat(config);
         Optional<WorkRecord> work =
                 LocalMachine.postgres().read(workFile(config)).map(WorkRecord::new);
         return work.isPresent() && work.get().isHeld() ? work : Optional.empty();

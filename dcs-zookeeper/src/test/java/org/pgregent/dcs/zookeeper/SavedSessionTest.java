@@ -60,4 +60,11 @@ class SavedSessionTest {
             assertThat(SavedSession.read(dir)).as(damaged).isEmpty();
         }
     }
+
+    @Test
+    void theGoldenFileIsWrittenAsItWasRead(@TempDir Path copy) throws Exception {
+        Path golden = Path.of("src/test/resources/golden");
+        SavedSession.read(golden).orElseThrow().write(copy);
+        assertThat(copy.resolve("zookeeper.session")).hasSameTextualContentAs(golden.resolve("zookeeper.session"));
+    }
 }

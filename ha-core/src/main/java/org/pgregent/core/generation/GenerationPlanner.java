@@ -53,7 +53,7 @@ public record GenerationPlanner(Situation s) {
                 .generation()
                 .work()
                 .filter(work -> work.step() == Step.UNKNOWN)
-                .map(work -> "this node's record of a restore or an upgrade cannot be read: " + work.text());
+                .map(work -> "this node's state directory cannot be read: " + work.text());
     }
 
     /** Returns a member's work for the requested change. */

@@ -3,9 +3,11 @@ package org.pgregent.operations.provisioning;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.Deadline;
+import org.pgregent.host.StateFormat;
 import org.pgregent.host.Subprocess;
 
 /** The settings, the user postgres and the programs of the machine that is being set up. */
@@ -35,5 +37,13 @@ public final class LocalMachine {
             throw new SetupException("'" + String.join(" ", command) + "' failed: " + output);
         }
         return output;
+    }
+
+    /** Refuses to change a node whose files a later version of pgregent has written. */
+    public static void requireKnownFormat(ClientConfig config) throws IOException {
+        Optional<String> obstacle = StateFormat.obstacle(config.stateDir().orElseThrow());
+        if (obstacle.isPresent()) {
+            throw new SetupException(obstacle.get() + ": install the latest version of pgregent");
+        }
     }
 }

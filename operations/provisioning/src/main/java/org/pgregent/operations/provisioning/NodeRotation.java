@@ -261,6 +261,7 @@ public final class NodeRotation {
         if (server.isEmpty()) {
             return new ServerState(Kind.WITNESS, "");
         }
+        LocalMachine.requireKnownFormat(config);
         LocalServer local = server.get();
         if (local.isRunning()) {
             return ServerState.parse(local.sql(STATE));

@@ -34,7 +34,7 @@ import org.pgregent.pg.process.Programs;
  * @param work a private directory, which {@link #remove} deletes
  */
 public record RebuiltDatabase(List<String> asOwner, Path work) {
-    private static final StoredFormat<Recovered> RECOVERED = new StoredFormat<>(Recovered.class, 1);
+    static final StoredFormat<Recovered> RECOVERED = new StoredFormat<>(Recovered.class, 1);
     /** Names the last file that the archive had at the restore. */
     private static final String ORIGIN = "pgregent.restored-up-to";
 
@@ -96,10 +96,10 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /** Equal attempts restore the same data. */
-    private record Attempt(String system, String backup, long timeline, Instant time, long lastSegment) {}
+    record Attempt(String system, String backup, long timeline, Instant time, long lastSegment) {}
 
     /** The file "recovered", with which a repeated command need not repeat the recovery. */
-    private record Recovered(Attempt attempt, long timeline, long lsn, Instant asOf, boolean atTarget) {
+    record Recovered(Attempt attempt, long timeline, long lsn, Instant asOf, boolean atTarget) {
         RestorePlan.Outcome outcome() {
             return new RestorePlan.Outcome(
                     new WalEnd(new Timeline(timeline), new Lsn(lsn)), Optional.of(asOf), atTarget);

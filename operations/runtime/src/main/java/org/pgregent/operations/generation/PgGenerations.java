@@ -36,6 +36,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.StateEntry;
+import org.pgregent.host.StateFormat;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
 import org.pgregent.operations.dispatch.Draft;
@@ -91,7 +92,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
         this.steps = new GenerationSteps(new Upgrade(server), server.replaced(), backups.restores(), members);
         this.beforeClone = server.cloned()::set;
         this.waker = waker;
-        if (Files.exists(file)) {
+        Optional<String> laterFormat = StateFormat.obstacle(config.directories().stateDir());
+        if (laterFormat.isPresent()) {
+            work = laterFormat.map(Work::unreadable);
+        } else if (Files.exists(file)) {
             Work last = stored().work();
             boolean interrupted = last.state() == State.RUNNING;
             work = Optional.of(interrupted ? changed(last, State.FAILED, "its agent was restarted") : last);

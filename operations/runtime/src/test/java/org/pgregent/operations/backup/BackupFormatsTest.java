@@ -46,4 +46,12 @@ class BackupFormatsTest {
                 .hasContent(RestoredCopy.FORMAT.text(
                         RestoredCopy.FORMAT.read(golden).orElseThrow()));
     }
+
+    @Test
+    void theRecordOfARebuiltDatabaseIsWrittenAsItWasRead() throws IOException {
+        Path golden = GOLDEN.resolve("recovered-1.json");
+        assertThat(golden)
+                .hasContent(RebuiltDatabase.RECOVERED.text(
+                        RebuiltDatabase.RECOVERED.read(golden).orElseThrow()));
+    }
 }

@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.Generation;
+import org.pgregent.core.model.GenerationView;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.PostgresSettings;
 import org.pgregent.core.model.PostgresView.DataDir;
@@ -26,6 +27,7 @@ import org.pgregent.core.model.SlotPlan;
 import org.pgregent.core.model.Timeline;
 import org.pgregent.core.model.WalEnd;
 import org.pgregent.core.port.Postgres.StopMode;
+import org.pgregent.host.StateEntry;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
 import org.pgregent.operations.dispatch.Dispatcher;
@@ -136,6 +138,19 @@ class DataRemovalIT {
         assertThat(state.resolve("rehearsal")).doesNotExist();
         await("the exit of the rehearsal's server", () -> !leftRunning.isAlive());
         assertThat(primary.view().isPrimary()).isTrue();
+    }
+
+    @Test
+    void aLaterFormatOfTheStateDirectoryIsReportedToTheRules() throws Exception {
+        Path format = Files.writeString(
+                StateEntry.FORMAT.in(primary.config.directories().stateDir()), "2\n");
+        try (Backups backups = new Backups(primary.postgres.parts(), agent.members(), agent.registry());
+                PgGenerations generations = new PgGenerations(
+                        primary.postgres.parts(), backups, agent.members(), agent.registry(), () -> {})) {
+            assertThat(generations.observe().work().orElseThrow().step()).isEqualTo(GenerationView.Step.UNKNOWN);
+        } finally {
+            Files.delete(format);
+        }
     }
 
     @Test
