@@ -1583,15 +1583,22 @@ components:
       - "kind"
       - "description"
     ManualFailover:
-      description: "The promotion of a standby, even if the cluster has no leader."
+      description: "The promotion of a standby, even if the cluster has no leader.\
+        \ With asynchronous replication, the commits that the standby has not received\
+        \ are lost."
       type: "object"
       properties:
         candidate:
           type: "string"
         accept_data_loss:
           type: "boolean"
-          description: "promote it even if another member may have acknowledged commits\
-            \ that it lacks"
+          description: "promote it even if it may lack commits that were acknowledged\
+            \ synchronously"
+        former_primary_is_down:
+          type: "boolean"
+          description: "promote it even if the former primary may be running in failsafe\
+            \ mode without knowing this standby. If the former primary is in fact\
+            \ running, the cluster gets two primaries."
       required:
       - "candidate"
     MemberRef:
