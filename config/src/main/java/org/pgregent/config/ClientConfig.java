@@ -76,7 +76,10 @@ public final class ClientConfig {
                 .filter(text -> !text.isBlank());
     }
 
-    /** Returns the hosts of the embedded DCS servers, on which the agents can be found without the DCS. */
+    /**
+     * Returns the hosts of the embedded DCS servers. Agents run on these hosts, so a client can find them even while
+     * the DCS is down.
+     */
     public List<String> embeddedHosts() {
         return document.at(List.of("zookeeper", "embedded", "servers")).orElse(null) instanceof Map<?, ?> servers
                 ? servers.values().stream()

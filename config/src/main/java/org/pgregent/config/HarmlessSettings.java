@@ -49,11 +49,12 @@ public final class HarmlessSettings {
             + "|bytea_output|extra_float_digits|synchronous_standby_names|synchronized_standby_slots|\\w+\\.max_\\w+");
 
     /**
-     * A value that matches is not a path or a command line. As a library name, it can only name an installed library.
+     * Matches harmless values: plain words, numbers and time zone names, but no paths or shell syntax. If such a value
+     * is used as a library name, it can only refer to an installed library.
      */
     private static final Pattern WORDS = Pattern.compile("[\\w .,+-]*|[A-Z]\\w+(/[A-Z][\\w+-]+)+");
 
-    /** These parameters need other characters, and no value of theirs names a file. */
+    /** The parameters whose values need not match {@link #WORDS}. This is safe because they never name a file. */
     private static final Set<String> FREE_TEXT = Set.of("log_line_prefix", "synchronous_standby_names");
 
     private HarmlessSettings() {}
@@ -62,7 +63,8 @@ public final class HarmlessSettings {
     public static List<List<String>> privilegedChanges(Map<String, Object> before, Map<String, Object> after) {
         List<List<String>> found = new ArrayList<>();
         compare(List.of(), before, after, found);
-        // Promoting a standby cluster removes its commands, which cannot make a node run a new program.
+        // Removing the whole standby_cluster section, which promotes the cluster, is harmless. It only removes
+        // commands, so it cannot make a node run a new program.
         if (map(after.get(StandbyCluster.KEY)).isEmpty()) {
             found.removeIf(path -> path.get(0).equals(StandbyCluster.KEY));
         }
@@ -92,8 +94,8 @@ public final class HarmlessSettings {
     }
 
     /**
-     * Returns whether a map at this path contains settings. At any other path a map is a value, and its text would
-     * reach PostgreSQL, including the keys that the caller chose.
+     * Returns whether a map at this path is a section, whose entries are checked one by one. A map at any other path
+     * must be checked as a single value, because its whole text, including its keys, would reach PostgreSQL.
      */
     private static boolean isSection(List<String> path) {
         if (path.isEmpty() || SECTIONS.contains(path)) {
@@ -102,12 +104,13 @@ public final class HarmlessSettings {
         return path.size() <= 2 && SLOTS.matcher(path.get(0)).matches();
     }
 
-    /** A value of null removes the setting. */
+    /** Returns whether it is harmless to give the setting this value. Null means that the setting is removed. */
     private static boolean isHarmless(List<String> path, @Nullable Object value) {
         String last = path.get(path.size() - 1);
         boolean plain = value == null || WORDS.matcher(value.toString()).matches();
         if (SLOTS.matcher(path.get(0)).matches()) {
-            // A slot's name and database are only compared, but its output plug-in is loaded.
+            // A slot's plugin must be a plain name, because PostgreSQL loads it as a library. Its other attributes,
+            // such as the database, are only compared and may have any value.
             boolean onlyCompared = path.size() == 3 && !last.equals("plugin");
             return onlyCompared || plain;
         }

@@ -22,7 +22,7 @@ public final class PageToken {
     private final String credentials;
     private Optional<SecretKeySpec> key = Optional.empty();
 
-    /** @param credentials those of restapi.authentication, as "user:password" */
+    /** @param credentials the user and the password from restapi.authentication, as "user:password" */
     public PageToken(String credentials) {
         this.credentials = credentials;
     }
@@ -37,7 +37,7 @@ public final class PageToken {
                             .withoutPadding()
                             .encodeToString(mac.doFinal(seconds.getBytes(StandardCharsets.UTF_8)));
         } catch (GeneralSecurityException e) {
-            throw new IllegalStateException("this Java lacks HMAC-SHA-256", e);
+            throw new IllegalStateException("this Java runtime does not support HMAC-SHA-256", e);
         }
     }
 
@@ -52,7 +52,10 @@ public final class PageToken {
                         validUntil(expiry).getBytes(StandardCharsets.UTF_8), token.getBytes(StandardCharsets.UTF_8));
     }
 
-    /** The derivation is slow on purpose, because the holder of a token can test guesses of the password against it. */
+    /**
+     * Derives the signing key from the credentials. This is slow on purpose, because anyone who has a token could use
+     * it to test password guesses offline.
+     */
     private synchronized SecretKeySpec key() throws GeneralSecurityException {
         if (key.isEmpty()) {
             PBEKeySpec password = new PBEKeySpec(

@@ -14,7 +14,8 @@ import org.pgregent.host.tls.TlsFiles;
 /**
  * The REST API settings. The {@code outgoing} ones apply to this node's requests to other members.
  *
- * @param administration replaces {@code outgoing} for the requests that the agent sends in place of regentctl
+ * @param administration the TLS settings that are used instead of {@code outgoing} when the agent sends administration
+ *     requests to other members
  */
 public record RestConfig(
         HostPort listen,
@@ -129,7 +130,10 @@ public record RestConfig(
                 administration(outgoing, section, ctl));
     }
 
-    /** Where regentctl would verify a member with a configured CA, the agent does that too. */
+    /**
+     * Returns the TLS settings for administration requests to other members. Like regentctl, the agent verifies their
+     * certificates if ctl.cacert or restapi.cafile is set and ctl.insecure is not.
+     */
     private static TlsFiles administration(TlsFiles outgoing, Section restapi, Section ctl) {
         if (outgoing.verify() || ctl.flag("insecure")) {
             return outgoing;

@@ -13,7 +13,7 @@ import org.pgregent.host.Subprocess.Result;
 /** Runs programs as another operating system user. Requires root. */
 public final class AsUser {
 
-    /** Some programs sync or remove a whole directory tree. */
+    /** The time limit for a program. It is long, because some programs sync or remove a whole directory tree. */
     private static final Duration TIMEOUT = Duration.ofMinutes(30);
 
     private static final String REPLACE = """
@@ -34,7 +34,7 @@ public final class AsUser {
 
     public static boolean isRunningAsRoot() {
         try {
-            // The account with user ID 0 may have another name.
+            // Check the effective user ID, because the account with ID 0 need not be named "root".
             return Files.readAllLines(Path.of("/proc/self/status"), StandardCharsets.ISO_8859_1).stream()
                     .anyMatch(line -> line.matches("Uid:\\s+\\d+\\s+0\\s.*"));
         } catch (IOException noProcFs) {
@@ -87,7 +87,10 @@ public final class AsUser {
                 .run(Deadline.in(TIMEOUT));
     }
 
-    /** Does what {@link AtomicFiles} does, but as this user, whose directory could have links to root's files. */
+    /**
+     * Replaces a file atomically, like {@link AtomicFiles}, but as this user. Writing as root would be unsafe, because
+     * the user could plant symbolic links to root's files in the directory.
+     */
     public void write(Path file, byte[] content) throws IOException, InterruptedException {
         Result result = shell(REPLACE, content, file.toAbsolutePath().toString());
         if (result.code() != 0) {

@@ -38,7 +38,7 @@ public final class Deadline {
         return (int) Math.max(1, Math.min(Integer.MAX_VALUE, (left().toMillis() + 999) / 1000));
     }
 
-    /** Throws the exception for a message that names the activity, if the deadline has passed. */
+    /** If the deadline has passed, throws the exception that {@code failure} creates from a timeout message. */
     public <E extends Exception> void require(String activity, Function<String, E> failure) throws E {
         if (hasPassed()) {
             throw failure.apply(activity + ": timed out");

@@ -15,7 +15,7 @@ import java.util.Optional;
  * @param usable the free space, without the blocks that are reserved for root
  */
 public record DiskSpace(long device, long used, long usable) {
-    /** The space that a copy leaves free for the cluster, unless that is more than a tenth of the disk. */
+    /** A copy of the database must leave a tenth of the disk free for the cluster, but at most this many bytes. */
     private static final long RESERVE_MAX = 10L << 30;
 
     /** Returns why a copy of this size does not fit into the directory. */

@@ -125,7 +125,10 @@ public final class Jvm {
         return command;
     }
 
-    /** An archive is executable code. In a directory such as /tmp, anyone could put one next to the jar. */
+    /**
+     * Whether the class data archive belongs to root or to the jar's owner. The archive contains executable code, and
+     * in a directory such as /tmp, anyone could put one next to the jar.
+     */
     private static boolean isTrusted(Path archive, Path jar) {
         try {
             Object owner = Files.getAttribute(archive, "unix:uid", LinkOption.NOFOLLOW_LINKS);

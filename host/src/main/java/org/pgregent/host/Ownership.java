@@ -34,8 +34,8 @@ public final class Ownership {
     }
 
     /**
-     * Checks the file, and every directory and symbolic link on the way to it. If there is no problem, nobody else can
-     * make the path lead elsewhere, so the caller may go on using it.
+     * Checks that no untrusted user can modify the file, or any directory or symbolic link that leads to it. If no
+     * problem is returned, such a user cannot redirect the path later either, so it is safe to use.
      */
     public Optional<String> findProblem(Path file) throws IOException {
         Optional<String> problem = findProblemOnTheWayTo(file);
@@ -94,8 +94,9 @@ public final class Ownership {
     }
 
     /**
-     * A sticky directory may be world-writable, because only the owner can replace a file there. Some distributions
-     * make directories group-writable; root accepts that only for the groups that are as powerful as root anyway.
+     * Returns the permission bits that a directory in the path must not have. A sticky directory may be world-writable,
+     * because only a file's owner can replace the file there. Some distributions make directories group-writable. If
+     * only root is trusted, that is accepted only for the groups root and staff, which are as powerful as root.
      */
     private int forbiddenOnTheWay(Path step) throws IOException {
         if (Files.isSymbolicLink(step) || isSticky(step)) {

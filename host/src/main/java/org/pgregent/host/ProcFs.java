@@ -138,8 +138,8 @@ public final class ProcFs {
     }
 
     /**
-     * Whether the process exists, but {@link #hasWorkingDirectory} cannot tell. Without CAP_SYS_PTRACE, Linux reveals
-     * the directory only to processes that have the same user and group, and all of its capabilities.
+     * Whether the process exists, but its working directory cannot be read. Without CAP_SYS_PTRACE, Linux reveals the
+     * directory only to a caller that has the same user and group as that process, and all of its capabilities.
      */
     public static boolean hidesWorkingDirectory(long pid) {
         try {
@@ -152,7 +152,7 @@ public final class ProcFs {
         }
     }
 
-    /** Returns the group of a process that has this process's user, but hides its working directory. */
+    /** Returns the group of the given process, if it runs as our user but its working directory cannot be read. */
     public static Optional<String> groupIfHidden(long pid) {
         try {
             PosixFileAttributes other =

@@ -33,10 +33,10 @@ public final class Scratch {
         if (!Files.exists(root)) {
             return;
         }
-        // Files.walkFileTree uses paths. The owner of the tree could swap a directory for a link, and so make root
-        // delete files elsewhere.
+        // Use rm, because Files.walkFileTree resolves each path anew. The owner of the tree could swap a directory for
+        // a symbolic link meanwhile, and so make root delete files elsewhere.
         Subprocess rm = new Subprocess(List.of("rm", "-rf", "--", root.toString()));
-        // Callers also clean up after an interrupt.
+        // Clear the interrupt flag until rm has finished, because an interrupted thread must be able to clean up too.
         boolean interrupted = Thread.interrupted();
         try {
             Subprocess.Result result = rm.run(Deadline.in(Duration.ofHours(1)));

@@ -8,7 +8,7 @@ public enum StateEntry {
     FORMAT("format"),
     /** Only the agent that has locked this file uses the directory. */
     LOCK("agent.lock"),
-    /** The cluster to which the data directory belongs, and the machine that recorded that. */
+    /** Records which cluster the data directory belongs to, and on which machine this file was written. */
     CLUSTER("cluster"),
     /** The last known state of the cluster, by which this node recognizes an outdated DCS. */
     EVIDENCE("evidence"),
@@ -16,7 +16,7 @@ public enum StateEntry {
     DCS("store"),
     /** The guard's script, pipes and deadline. */
     GUARD("guard"),
-    /** What a restarted agent must know before it reaches the DCS. */
+    /** The state that a restarted agent needs before it reaches the DCS, such as a copy of the /failsafe key. */
     LAUNCHER("launcher"),
     /** The copies of the configuration and the jar, if root has started the agent. */
     PROGRAM("program"),
@@ -38,7 +38,7 @@ public enum StateEntry {
     PROMOTING("promoting"),
     /** A marker file that exists until a cloned standby has caught up. */
     FRESH_COPY("fresh-copy"),
-    /** A marker file that exists while strict mode keeps the clients out. */
+    /** A marker file that exists while strict synchronous mode keeps clients from connecting. */
     CLIENTS_HELD("clients-held"),
     /** The checkpoint that the agent's crash recovery has written. */
     OWN_CHECKPOINT("own-checkpoint"),
@@ -46,7 +46,7 @@ public enum StateEntry {
     PRIMARY_TIMELINE("primary-timeline"),
     /** A marker file that exists while the data directory is incomplete. */
     UNFINISHED("unfinished"),
-    /** The tablespaces of that incomplete data directory. */
+    /** The tablespaces of the incomplete data directory that {@link #UNFINISHED} marks. */
     UNFINISHED_TABLESPACES("unfinished.tablespaces"),
     /** A marker file that exists until pg_rewind has succeeded. */
     REWINDING("rewinding"),
@@ -54,7 +54,7 @@ public enum StateEntry {
     FILLING("filling"),
     /** The WAL files that this node could not archive as the primary. */
     UNARCHIVED_WAL("unarchived-wal"),
-    /** The repository's keys, and the restored copies. */
+    /** The keys of the backup repository, and the database copies that were restored from it. */
     BACKUP("backup"),
     /** The times of the last backup, drill and gap in the archive. */
     BACKUP_RECORDS("backup-records"),
@@ -68,9 +68,9 @@ public enum StateEntry {
     INSTALLATIONS("installations"),
     /** The working directory of pg_upgrade. */
     UPGRADE("upgrade"),
-    /** The servers on which an upgrade is rehearsed. */
+    /** The working directory of the temporary servers on which an upgrade is rehearsed. */
     REHEARSAL("rehearsal"),
-    /** The server on which a return to the old version is tried. */
+    /** The working directory for testing whether an upgrade can be rolled back to the old PostgreSQL version. */
     WAY_BACK("way-back");
 
     private final String fileName;

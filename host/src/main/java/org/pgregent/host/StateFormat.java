@@ -6,8 +6,9 @@ import java.nio.file.Path;
 import java.util.Optional;
 
 /**
- * The version of a node's small files, which have no room for a version of their own. Their formats never change. A
- * later agent stores what it adds in new files, and raises this version if an earlier agent must not ignore them.
+ * One format version for the small files in the state directory, which have no version field themselves. The format of
+ * an existing file never changes. A newer pgregent stores additional state in new files, and raises this version if an
+ * older pgregent must not ignore those files.
  */
 public final class StateFormat {
     /** A state directory without the file has this version. */
@@ -15,7 +16,10 @@ public final class StateFormat {
 
     private StateFormat() {}
 
-    /** Says why this version of pgregent must start and delete nothing on the node, if that is so. */
+    /**
+     * Returns an error message if the state directory has a format that this version of pgregent does not know. The
+     * caller must then neither start nor delete anything on the node.
+     */
     public static Optional<String> obstacle(Path stateDir) throws IOException {
         Path file = StateEntry.FORMAT.in(stateDir);
         if (!Files.exists(file) || Files.readString(file).strip().equals(FIRST)) {

@@ -37,11 +37,17 @@ public final class Subprocess {
         SHARED,
         /** The program has no terminal. If it is killed, so are the processes that it has started. */
         OWN,
-        /** The same, and no process survives the program's exit. That costs a scan of /proc. */
+        /**
+         * Like {@link #OWN}, but the program's children are also killed after a normal exit. That costs a scan of
+         * /proc.
+         */
         OWN_WITHOUT_SURVIVORS
     }
 
-    /** @param errors empty, unless {@link #separateErrors} keeps them out of {@code output} */
+    /**
+     * The outcome of a program. Its standard error is in {@code errors} if {@link #separateErrors} was called, and
+     * otherwise part of {@code output}.
+     */
     public record Result(int code, String output, String errors) {}
 
     /** The program has not exited by the deadline. */
@@ -82,7 +88,7 @@ public final class Subprocess {
         return this;
     }
 
-    /** A program that runs as another user may be unable to enter this process's working directory. */
+    /** Runs the program in "/", because another user may be unable to enter this process's working directory. */
     public Subprocess inRootDirectory() {
         builder.directory(new File("/"));
         return this;
@@ -209,7 +215,7 @@ public final class Subprocess {
         }
     }
 
-    /** Returns the name for messages. setpriv and env only prepare the start of the program after their "--". */
+    /** Returns the program's name for messages. For the wrappers setpriv and env, it is the name after "--". */
     private static String programOf(List<String> command) {
         String first = Path.of(command.get(0)).getFileName().toString();
         int next = command.indexOf("--") + 1;

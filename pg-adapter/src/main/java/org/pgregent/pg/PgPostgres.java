@@ -346,7 +346,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
             throws PostgresException, InterruptedException {
         dataDirectory.requirePresent();
         files.beforeConnecting(settings);
-        // An interrupted pg_rewind has passed this check, and may have copied some of the leader's WAL.
+        // Skip the check after an interrupted pg_rewind. The node passed it before that rewind began, and pg_wal may
+        // now contain some of the leader's WAL.
         return !dataDirectory.isHalfRewound() && timelineCheck.hasCommitsBeyond(leader, kept, Deadline.in(timeout));
     }
 
@@ -373,7 +374,8 @@ public final class PgPostgres implements Postgres, AutoCloseable {
     @Override
     public void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Timeline last, Duration timeout)
             throws PostgresException, InterruptedException {
-        // The parameter takes effect only at a start, so it is set only if it keeps the standby off a timeline.
+        // Changing recovery_target_timeline back needs a restart. It is therefore set to a fixed timeline only if a
+        // later timeline exists that the standby must not follow.
         boolean needed = skipped.hasHistoryAfter(last);
         startStandby(
                 settings,
@@ -449,7 +451,7 @@ public final class PgPostgres implements Postgres, AutoCloseable {
         if (wanted.isPresent()
                 && (PgVersions.ofDataDirectory(config.dataDir()) != wanted.get().version()
                         || !wanted.get().contains(controlData.read(deadline)))) {
-            LOG.warn("The clone is from before the last restore or upgrade, so the source is copied instead");
+            LOG.warn("The clone predates the last restore or upgrade; cloning again from a member");
             dataDirectory.remove();
             replicas.run(settings.withReplicaMethods(List.of()), source, deadline);
         }

@@ -107,12 +107,13 @@ final class PgServer {
                 settings.filter(PostgresSettings::isStrict).isPresent());
     }
 
-    /** Makes a restore_command fail that has exceeded its time. It does not block. */
+    /** Cancels a restore_command that has exceeded its time limit. This method does not block. */
     void limitRestoreCommand(PostgresView view) {
         boolean watched = !view.isPrimary()
                 && !view.isStreaming()
                 && RestoreTimeout.isWrapped(files.value("restore_command").orElse(""));
-        // A restarted agent applies no settings to a server that is still starting, so it does not know the limit yet.
+        // Use one minute if the configured limit is not known yet. That happens after a restart of the agent, which
+        // applies no settings while the server is still starting.
         Optional<Duration> limit = applied.map(RestoreTimeout::of).orElse(Optional.of(Duration.ofMinutes(1)));
         restoreTimeout.enforce(view, watched ? limit : Optional.empty());
     }

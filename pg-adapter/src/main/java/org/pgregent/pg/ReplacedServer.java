@@ -13,7 +13,7 @@ import org.pgregent.pg.process.DataDirectory;
 import org.pgregent.pg.process.MarkerFile;
 import org.pgregent.pg.process.PgProcess;
 
-/** What a change of generation needs of the server whose data it replaces. Thread-safe. */
+/** The operations that a restore or an upgrade needs on the server whose data directory it replaces. Thread-safe. */
 public final class ReplacedServer {
     private final PgProcess process;
     private final DataDirectory directory;
@@ -22,7 +22,10 @@ public final class ReplacedServer {
     private final MarkerFile catchUpPending;
     private final Function<Duration, PostgresView> observer;
 
-    /** The last view before pg_upgrade began. Its servers accept no clients, so the agent must leave them alone. */
+    /**
+     * While pg_upgrade runs, this holds the last observation from before it began. The agent sees that instead of
+     * pg_upgrade's temporary servers, which it must leave alone.
+     */
     private volatile Optional<PostgresView> frozen = Optional.empty();
 
     public ReplacedServer(

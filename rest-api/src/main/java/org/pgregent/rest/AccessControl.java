@@ -97,7 +97,10 @@ final class AccessControl {
         };
     }
 
-    /** The scheme in the reply keeps a browser from asking for the password, which would also permit a failover. */
+    /**
+     * Returns a refusal unless the caller may view the status page. The reply asks for Bearer authentication, because
+     * Basic would make a browser prompt for the API password, which also permits a failover.
+     */
     private Optional<Reply> refusalOfViewer(Caller caller) {
         return refusal(caller)
                 .filter(refusal -> refusal.status() != 401 || !hasToken(caller))

@@ -24,7 +24,9 @@ import org.pgregent.rest.RestApi.Reply;
 record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
     private static final String JSON = "application/json";
 
-    /** The caller must have passed the checks for an administrator. Blocks. */
+    /**
+     * Runs a request and blocks until its handler returns. The client must already be authorized as an administrator.
+     */
     Reply answer(String method, String path, Map<String, String> query, ChangeApi.Body body)
             throws InterruptedException {
         try {
@@ -88,7 +90,7 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
         return ApiJson.parseRequest(ApiJson.text(query), endpoint.request());
     }
 
-    /** Gives this API's format to a reply that the server has made by itself, such as for a wrong password. */
+    /** Converts a plain-text error, such as the reply to a wrong password, to this API's JSON error format. */
     static Reply asProblem(Reply reply) {
         if (reply.type().equals(JSON)) {
             return reply;

@@ -59,7 +59,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
     private final ExecutorService admin = threads("rest-admin");
 
-    /** Other agents wait for these in their lane ADMIN, so they must not share its threads. */
+    /**
+     * Serves administration requests from other agents. The sender blocks one of its {@link #admin} threads while it
+     * waits, so two agents could deadlock if these requests used that pool too.
+     */
     private final ExecutorService peers = threads("rest-peer");
 
     private final RateLimit rejections = new RateLimit(10, 60, Duration.ofMinutes(1));
@@ -131,7 +134,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                 && route.filter(known -> known.lane.isAlwaysOpen()).isEmpty()) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
         } else {
-            // A refused request takes no thread, so that strangers cannot keep the threads busy.
+            // Check access before using a worker thread, so that unauthorized clients cannot occupy the workers.
             refusalOfWebPage(request)
                     .or(() -> route.isEmpty()
                             ? Optional.of(Reply.unsupported(request.getMethod()))
@@ -182,8 +185,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     }
 
     private Optional<Reply> refusalOfWebPage(Request request) {
-        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster. The
-        // value "*" does not count, because operators set it for dashboards that only read.
+        // Only browsers send Origin. Without this check, any web page opened on this host could modify the cluster.
+        // "Access-Control-Allow-Origin: *" permits no changes, because operators set it for read-only dashboards.
         String origin = request.getHeaders().get(HttpHeader.ORIGIN);
         if (origin != null
                 && MODIFYING_METHODS.contains(request.getMethod())
@@ -330,7 +333,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             response.setStatus(reply.status());
             reply.headers().forEach((name, value) -> response.getHeaders().put(name, value));
             if (reply.type().startsWith("text/html") && !StatusPage.contains(path())) {
-                // Patroni's type for plain text is HTML, and error messages quote the request.
+                // Like Patroni, we send plain text as text/html. An error message may quote the request, so forbid the
+                // browser to run scripts in it.
                 response.getHeaders().put("Content-Security-Policy", "sandbox");
             }
             if (reply.status() == 401 && !response.getHeaders().contains(HttpHeader.WWW_AUTHENTICATE)) {

@@ -42,7 +42,8 @@ final class EventHub implements AutoCloseable {
     private Map<String, String> published = Map.of();
 
     /**
-     * A new listener beyond the limit displaces one of a source that has many, so that no stranger takes all places.
+     * Creates a hub for at most {@code listenersMax} listeners. When it is full, a new listener replaces one from an
+     * address that has many, so that a single client cannot lock out the others.
      */
     EventHub(int listenersMax, Supplier<Set<InetAddress>> members) {
         this.limit = new ConnectionLimit<>(

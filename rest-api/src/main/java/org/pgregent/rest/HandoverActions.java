@@ -23,7 +23,7 @@ public record HandoverActions(Dispatcher dispatcher, HandoverApi handovers) {
     private static final Duration POLL = Duration.ofMillis(200);
 
     public void serve() {
-        // Only the leader knows why it has given up a switchover.
+        // Run the switchover on the leader, because only the leader can report why it was abandoned.
         dispatcher.operate(Endpoints.SWITCHOVER, dispatcher.onLeader(), (request, origin) -> {
             String leader = request.leader().orElse(dispatcher.cluster().me().value());
             return start(
@@ -70,7 +70,7 @@ public record HandoverActions(Dispatcher dispatcher, HandoverApi handovers) {
         return cluster.leader().map(leader -> leader.name());
     }
 
-    /** A member holds the leader key shortly before it accepts writes. */
+    /** Waits until the member reports its new role. It takes the leader key before its promotion is complete. */
     private void awaitPromotion(NodeName name, Settings settings) throws AdminException, InterruptedException {
         Deadline deadline = Deadline.in(settings.ttl().plus(settings.startTimeout()));
         while (dispatcher

@@ -71,7 +71,7 @@ public final class HandoverApi {
         }
     }
 
-    /** A request that has passed the checks, with what they have seen. */
+    /** A request that has passed validation, with the cluster state that it was validated against. */
     record Admitted(
             Kind kind, FailoverRequest request, ClusterView cluster, Settings settings, List<PeerAnswer> answers) {}
 
@@ -201,7 +201,7 @@ public final class HandoverApi {
         return ScheduledTime.parse(text).orElseThrow().iso();
     }
 
-    /** Returns the answers of the candidates. */
+    /** Refuses a request that the cluster's state does not allow. Otherwise returns each candidate's status. */
     private List<PeerAnswer> checkCluster(Kind kind, FailoverRequest request, ClusterView cluster) throws Refused {
         refuseIf(
                 request.leader().isPresent() && !request.leader().equals(leader(cluster)),
@@ -256,10 +256,11 @@ public final class HandoverApi {
     }
 
     private static boolean isGood(PeerAnswer answer, FailoverRequest request, ClusterView cluster) {
-        // A node that keeps commits starts PostgreSQL only for such a request.
+        // A node may keep PostgreSQL stopped to preserve commits that the leader lacks. It is still a valid candidate
+        // if the request accepts data loss, because it then starts PostgreSQL.
         boolean starts = request.acceptsLoss() && answer.down();
-        // A member outside the /failsafe key reports watchdog_failed. The operator vouches that the former primary is
-        // down.
+        // A member that is not listed in the /failsafe key reports watchdog_failed. Ignore that in a failover without a
+        // leader: by requesting one, the operator confirms that the former primary is down.
         boolean unlisted =
                 !request.isSwitchover() && cluster.leader().isEmpty() && !cluster.failsafeAdmits(answer.name());
         return starts
@@ -268,7 +269,10 @@ public final class HandoverApi {
                         .isEmpty();
     }
 
-    /** Says what a failover in synchronous mode has cost, or why another standby was promoted. */
+    /**
+     * Returns extra text for the reply to a failover: that commits may be lost, or why a standby other than the
+     * requested one was promoted.
+     */
     private static String describeCommits(
             FailoverRequest request, String winner, ClusterView before, Settings settings, List<PeerAnswer> answers) {
         boolean reportsLoss = settings.sync().isOn() || request.acceptsLoss();

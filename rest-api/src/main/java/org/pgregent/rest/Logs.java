@@ -89,7 +89,7 @@ public final class Logs {
         return truncated ? 0 : seen;
     }
 
-    /** A cursor from another file or process stands for the beginning. */
+    /** Returns the position in the cursor, or 0 if the cursor belongs to another log file or agent process. */
     private static long position(String cursor, String source) {
         return cursor.matches(source + "\\.\\d{1,18}") ? Long.parseLong(cursor.substring(source.length() + 1)) : 0;
     }

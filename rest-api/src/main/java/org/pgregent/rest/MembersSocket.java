@@ -14,8 +14,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * A Unix socket in the private state directory, which sends the members to each caller. For {@code regentctl list} on
- * the same machine, a TLS handshake would take as long as the rest of the command.
+ * A Unix socket in the private state directory that sends the member list to each client. It saves a local {@code
+ * regentctl list} the TLS handshake, which would double the command's run time.
  */
 public final class MembersSocket implements AutoCloseable {
 

@@ -20,7 +20,7 @@ final class OpenConnections implements Connection.Listener {
 
     private static final long NO_TIMER = Long.MAX_VALUE;
 
-    /** This is below the limit at which Jetty stops accepting connections. */
+    /** The maximum number of open connections. It is below the limit at which Jetty stops accepting new ones. */
     static final int OPEN_MAX = 400;
 
     private final Duration timeout;
@@ -65,13 +65,13 @@ final class OpenConnections implements Connection.Listener {
         }
     }
 
-    /** Protects a connection while one of the few worker threads handles its request. */
+    /** Exempts a connection from the timeout and the connection limit while its request is being handled. */
     void work(Connection connection) {
         waiting.replace(connection, NO_TIMER);
         limit.remove(connection);
     }
 
-    /** Stops the timer for an event stream. It may still be closed in favor of a new connection. */
+    /** Exempts an event stream from the timeout. The stream may still be closed to make room for a new connection. */
     void stream(Connection connection) {
         waiting.replace(connection, NO_TIMER);
     }

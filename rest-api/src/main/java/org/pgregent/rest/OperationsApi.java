@@ -79,7 +79,8 @@ public final class OperationsApi {
                                 .isPresent()
                         ? Optional.empty()
                         : bad("Timeout should be a positive number of seconds");
-            // The value goes into the member key, which a large or deeply nested one would make unreadable.
+            // Limit the length: the value is stored in the member key, and a large or deeply nested value would make
+            // that key unreadable.
             case "restart_pending" ->
                 value.length() <= 20 ? Optional.empty() : bad("restart_pending should be true or false");
             case "drain" ->

@@ -83,7 +83,7 @@ public final class RestApi {
         }
     }
 
-    /** Builds a JSON document from the parameters of a request. It may block if the route's lane allows that. */
+    /** Builds a JSON document from a request's parameters. It may block only if its route runs on a worker thread. */
     public interface Report {
         Map<String, Object> of(Map<String, ?> request);
     }
@@ -176,7 +176,7 @@ public final class RestApi {
         return regentApi;
     }
 
-    /** Returns the reply if the caller may not use the endpoint. */
+    /** Returns an error reply if the caller may not use the endpoint, or empty if access is granted. */
     Optional<Reply> refusal(Route route, Caller caller) {
         return access.refusal(route, caller)
                 .map(refusal -> route == Route.PAGE_DATA && refusal.status() == 403
@@ -260,7 +260,10 @@ public final class RestApi {
         };
     }
 
-    /** Like /cluster, but it does not wait for a DCS that is away, and then says how old the members' states are. */
+    /**
+     * Returns the member list, as /cluster does. If the DCS is unreachable, it returns the last known list, with its
+     * age in seconds.
+     */
     Map<String, Object> members() {
         ClusterView known = board.cluster().orElse(ClusterView.UNKNOWN);
         Optional<ClusterView> current = known.reachable() ? read(MEMBERS_TIMEOUT) : Optional.empty();

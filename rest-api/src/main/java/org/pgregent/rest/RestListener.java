@@ -101,7 +101,10 @@ final class RestListener {
         }
     }
 
-    /** Tells a port that is in use from an address of another host. The system's message is in the user's language. */
+    /**
+     * Whether any port can be bound on the listen address. After a failed bind, this distinguishes a port in use from
+     * an address that is not local. The error message cannot be used for that, because it is localized.
+     */
     boolean canBindAnotherPort() {
         try (ServerSocket any = new ServerSocket(0, 1, InetAddress.getByName(connector.getHost()))) {
             return any.isBound();

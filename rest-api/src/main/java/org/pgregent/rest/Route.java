@@ -6,8 +6,8 @@ import org.pgregent.admin.protocol.Endpoint;
 import org.pgregent.operations.health.Health;
 
 /**
- * All endpoints of the REST API. To add one, add a constant here; the compiler then asks for its case in {@link
- * RestApi}, and the tests for its line in docs/rest-reference.md.
+ * All endpoints of the REST API. To add one, add a constant here, a case in {@link RestApi}, and a line in
+ * docs/rest-reference.md. The build fails if the case or the line is missing.
  */
 public enum Route {
     LIVENESS("GET", "/liveness", Access.ANYONE, Lane.DIRECT),
@@ -59,35 +59,41 @@ public enum Route {
         ANYONE,
         /** The local host, a member, or an administrator. These endpoints reveal more than health checks do. */
         OPERATOR,
-        /** An operator, or a caller with a token for the status page in place of the password. */
+        /** Like {@link #OPERATOR}, but a status page token is accepted instead of the password. */
         VIEWER,
-        /** An administrator, but only if the checks include a password or a client certificate. */
+        /** Like {@link #ADMINISTRATOR}, but refuses everyone if no password or client certificate is required. */
         AUTHENTICATED,
         /** A caller that passes all configured checks. */
         ADMINISTRATOR,
-        /** The same, but a primary whose member key has expired counts as a member. */
+        /** Like {@link #ADMINISTRATOR}, but a primary still counts as a member after its member key has expired. */
         PRIMARY
     }
 
-    /** How a request is served. Those that can block have threads of their own, so that health checks never queue. */
+    /**
+     * Selects the threads that serve a request. Requests that can block use separate thread pools, so that a load
+     * balancer's health checks never wait behind them.
+     */
     enum Lane {
         DIRECT,
-        /** It needs neither the DCS nor PostgreSQL. */
+        /** For requests that need neither the DCS nor PostgreSQL, such as the status page. */
         PAGE,
         STREAM,
         DCS,
-        /** The checks take seconds when a machine is lost. */
+        /** For logs and the cluster's health report, which takes seconds if a machine is unreachable. */
         HEALTH,
-        /** Other agents wait for it in their lane HEALTH, so it must not share those threads. */
+        /**
+         * For this node's part of a health report. The requesting agent blocks a {@link #HEALTH} thread while it waits,
+         * so two agents could deadlock if these requests used that pool too.
+         */
         NODE,
-        /** It blocks until the operation has ended. */
+        /** For changes, such as a restart, whose requests block until the operation has finished. */
         CHANGE,
-        /** {@link AdminApi} serves it. It may wait for the repository or for other members. */
+        /** For {@link AdminApi} requests, which may wait for the backup repository or for other members. */
         ADMIN,
-        /** The calling primary demotes itself if the response is late. */
+        /** For failsafe requests. They must not queue, because the primary demotes itself if the reply is late. */
         FAILSAFE;
 
-        /** Whether it is served while an agent that has just started waits for the DCS. */
+        /** Whether these requests are served even while a newly started agent is still waiting for the DCS. */
         boolean isAlwaysOpen() {
             return this == PAGE || this == HEALTH || this == NODE || this == FAILSAFE;
         }
@@ -106,7 +112,8 @@ public enum Route {
     }
 
     /**
-     * As in Patroni, only the first segment counts outside /regent, and HEAD and OPTIONS are health checks on any path.
+     * Finds the route for a request. As in Patroni, paths outside /regent are matched by their first segment only, and
+     * HEAD and OPTIONS are health checks on any path.
      */
     static Optional<Route> of(String method, String path) {
         String first = path.replaceFirst("(?s)(/[^/]*).*", "$1");

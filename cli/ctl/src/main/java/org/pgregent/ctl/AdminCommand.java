@@ -76,7 +76,7 @@ abstract class AdminCommand extends CtlCommand {
         return plan;
     }
 
-    /** Asks the operator as the plan's losses require, and then carries it out. */
+    /** Asks the operator for the confirmation that the plan requires, and then carries the plan out. */
     Result carryOut(Admin admin, Plan plan, String question, boolean force)
             throws CtlException, AdminException, InterruptedException {
         switch (Consent.neededFor(plan, force)) {
@@ -97,11 +97,15 @@ abstract class AdminCommand extends CtlCommand {
         if (!terminal()
                 .prompt("Type the cluster's name to continue", Optional.empty())
                 .equals(cluster)) {
-            throw new CtlException("the cluster's name is " + cluster + ". Nothing was changed");
+            throw new CtlException(
+                    "the name does not match; the cluster's name is " + cluster + ". Nothing was changed");
         }
     }
 
-    /** Asks the operator unless the repository is trusted, and returns whether a risk was accepted. */
+    /**
+     * Warns and asks for confirmation if the backup repository is not trusted. Returns true if the operator has
+     * accepted an untrusted repository, and false if there was no need to ask.
+     */
     boolean acceptsUntrusted(Admin admin, Optional<String> former)
             throws CtlException, AdminException, InterruptedException {
         RepositoryStatus repository = admin.repository();

@@ -116,7 +116,10 @@ final class BackupCommand extends AdminCommand {
         return carryOut(admin, review(admin.planEnableBackups(request)), "Continue?", force);
     }
 
-    /** A full backup waits for any other that is running, which may be a differential one. */
+    /**
+     * Takes a backup. If the request is refused because another operation is running, such as a differential backup,
+     * this method waits for that operation and tries once more.
+     */
     private BackupTaken backUp(Admin admin, boolean copyAll) throws AdminException, InterruptedException {
         try {
             return show(admin.backup(new BackupRequest(copyAll)));
@@ -134,7 +137,8 @@ final class BackupCommand extends AdminCommand {
             say("WARNING: this repository is not trusted; see 'regentctl health'.");
         }
         for (String former : status.former()) {
-            say("For earlier times, which are not trusted: regentctl restore --from " + former + " --to TIME");
+            say("Older backups are in a previous repository, which is not trusted."
+                    + " To restore earlier times: regentctl restore --from " + former + " --to TIME");
         }
         return backups;
     }

@@ -11,7 +11,10 @@ import org.pgregent.admin.model.DataReplaced;
 /** Formats the content of a backup repository for display. */
 final class BackupListing {
 
-    /** A server that archives begins a new segment for its shutdown checkpoint, which follows this header. */
+    /**
+     * The size of a WAL segment's header. With archiving on, PostgreSQL writes its shutdown checkpoint into a new
+     * segment, so the checkpoint lies this many bytes after the end of the archived WAL.
+     */
     private static final int SEGMENT_HEADER_BYTES = 40;
 
     private BackupListing() {}
@@ -51,11 +54,15 @@ final class BackupListing {
         };
     }
 
-    /** Says how a replacement of the cluster's data is undone, given the last record of the replaced primary. */
+    /**
+     * Returns a message that tells the operator how to undo 'restore --replace-cluster'. Returns a warning instead if
+     * the archive is not known to reach {@code shutdown}, the old primary's shutdown checkpoint.
+     */
     static String wayBack(List<Range> ranges, Optional<DataReplaced.WalPosition> shutdown) {
         for (Range range : ranges) {
             if (shutdown.isPresent() && endsAt(range, shutdown.get())) {
-                // The label keeps the command's meaning after a major upgrade, when the timelines begin again.
+                // Timeline numbers restart after a major upgrade, so --timeline alone could become ambiguous. The
+                // command therefore also names the backup with --set.
                 return "To undo this, with every commit up to the replacement: sudo regentctl restore --replace-cluster"
                         + " --to latest --timeline " + range.timeline() + " --set " + range.lastBackup();
             }

@@ -18,11 +18,14 @@ import org.pgregent.host.net.FailureMessages;
 import org.pgregent.host.net.OwnThreads;
 import org.pgregent.operations.maintenance.ConfigReview;
 
-/** Has every member check a change of the dynamic configuration that regentctl writes to the DCS itself. */
+/** Asks every member to validate a change of the dynamic configuration, before regentctl writes it to the DCS. */
 final class ChangeCheck {
     private ChangeCheck() {}
 
-    /** Returns the errors, each with the members that have it. A member that cannot check only causes a warning. */
+    /**
+     * Returns the errors in the change, each with the names of the members that reported it. If a member cannot run the
+     * check, only a warning is printed.
+     */
     static List<String> errors(
             CtlCommand command, Cluster cluster, Map<String, Object> before, Map<String, Object> after)
             throws CtlException {

@@ -12,7 +12,10 @@ enum Consent {
     YES,
     CLUSTER_NAME;
 
-    /** No option skips the question if commits may be lost, so that no script discards them by accident. */
+    /**
+     * Returns the confirmation that the plan needs. If commits may be lost, even --force does not skip the question, so
+     * that a script cannot discard them by accident.
+     */
     static Consent neededFor(Plan plan, boolean force) {
         Consent ordinary = force ? NONE : YES;
         // An upgrade interrupts writes even if it loses nothing.

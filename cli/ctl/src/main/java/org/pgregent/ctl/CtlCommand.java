@@ -117,8 +117,8 @@ abstract class CtlCommand implements Callable<Integer> {
     }
 
     /**
-     * Returns a client that asks this node's agent first, and the leader last, which is the most likely to be busy or
-     * lost.
+     * Returns a client for the administration API. Among the members, it tries this node's agent first. It tries the
+     * leader last, because the leader is the most likely to be busy or down.
      */
     Admin admin(ClusterState state) throws CtlException {
         Optional<String> own = connector().config().text("name");
@@ -223,7 +223,9 @@ abstract class CtlCommand implements Callable<Integer> {
         return Optional.empty();
     }
 
-    /** Returns false with --api-url, because the DCS is not read then. */
+    /**
+     * Returns whether the DCS lists members for this cluster. With --api-url, the DCS is not read and this is false.
+     */
     private boolean existsInDcs(Optional<String> name) throws CtlException {
         return connector().apiUrl().isEmpty()
                 && !cluster(name).state().members().isEmpty();

@@ -49,14 +49,17 @@ final class DemoteClusterCommand extends StandbyClusterCommand {
             description = "The replication slot to use on the remote server.")
     private Optional<String> slot = Optional.empty();
 
-    /** The timeline whose loss the user has been warned of. */
+    /** The primary's timeline, if the user has been warned that the demotion discards commits on it. */
     private Optional<Long> discarded = Optional.empty();
 
     DemoteClusterCommand() {
         super("demote", "demotion", "standby_leader");
     }
 
-    /** After a drill at the other site, for example, the new source lacks this primary's commits. */
+    /**
+     * Warns if the server that this cluster will replicate from has diverged from this primary. That happens, for
+     * example, when the other site was promoted for a test.
+     */
     @Override
     List<String> warnings(Member leader) throws CtlException {
         List<String> warnings = new ArrayList<>();

@@ -129,7 +129,10 @@ final class EditConfigCommand extends CtlCommand {
         return 0;
     }
 
-    /** What was typed in the editor is saved, so that one wrong value does not cost the other changes. */
+    /**
+     * Saves the rejected text to a temporary file, so that the user need not type all changes again. Returns advice on
+     * how to retry.
+     */
     private static String saved(String text) {
         try {
             Path file = Files.writeString(Files.createTempFile("regentctl-config-", ".yml"), text);

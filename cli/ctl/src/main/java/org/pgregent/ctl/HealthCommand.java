@@ -77,7 +77,7 @@ final class HealthCommand extends CtlCommand {
         } else {
             terminal().println(report.headline());
             terminal().println(report.forecast() + ".");
-            // The headline has the first problem.
+            // Unless the state is OK, the headline already shows the first problem, so it is skipped here.
             report.problems().stream()
                     .skip(report.state() == HealthReport.State.OK ? 0 : 1)
                     .forEach(each ->
@@ -131,7 +131,8 @@ final class HealthCommand extends CtlCommand {
             return Stream.empty();
         }
         if (nearest.isPresent() && hasServerList()) {
-            // The machines of 'regent init' all use the same port, so their agents can be found without a quorum.
+            // In a cluster created by 'regent init', all agents use the same REST port. Their URLs can therefore be
+            // built from the host names, even while the DCS is down.
             String url = nearest.get();
             return hosts.stream().map(host -> url.replaceFirst("//.*:", Matcher.quoteReplacement("//" + host + ":")));
         }

@@ -80,7 +80,7 @@ final class LogsCommand extends CtlCommand {
         return pooler ? "pooler" : "agent";
     }
 
-    /** The local agent is found without the DCS. */
+    /** Returns the URL of the requested member's agent. For this node's own agent, the DCS is not needed. */
     private String agent() throws CtlException {
         String member = names.get(names.size() - 1);
         Optional<String> cluster = names.size() > 1 ? Optional.of(names.get(0)) : Optional.empty();
@@ -97,7 +97,7 @@ final class LogsCommand extends CtlCommand {
                                 + "): if it is absent, run this command or 'journalctl -u pgregent' on its machine")));
     }
 
-    /** Returns the cursor for the next request. */
+    /** Fetches log lines and prints the last {@code most}. Returns the cursor at which the next request continues. */
     private String print(String url, int most) throws CtlException {
         try {
             MemberApi.Answer answer = connector().api().get(url);

@@ -58,7 +58,7 @@ abstract class MaintenanceCommand extends CtlCommand {
         return 0;
     }
 
-    /** Lets the command ask before it changes anything. */
+    /** Subclasses override this to ask the operator for confirmation before anything is changed. */
     void confirm(ClusterState state) throws CtlException {}
 
     private Answer patchFirstReachable(ClusterState state, Map<String, Object> change) throws CtlException {

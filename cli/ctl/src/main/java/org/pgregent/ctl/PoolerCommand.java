@@ -99,7 +99,10 @@ final class PoolerCommand extends CtlCommand {
         }
     }
 
-    /** A cluster that has the pooler keeps its minimum version, unless the operator lowers it. */
+    /**
+     * Returns the pooler settings to write. If the pooler is already enabled, the minimum PgBouncer version stays as it
+     * is, unless the operator now accepts versions with security advisories.
+     */
     private Map<String, Object> changes(PoolerSettings now) {
         Map<String, Object> changes = new TreeMap<>(Map.of("port", port.orElse(now.port())));
         if (action == Action.disable) {
@@ -115,7 +118,7 @@ final class PoolerCommand extends CtlCommand {
             terminal().println("All poolers lead to the primary.");
         } else {
             terminal()
-                    .println("No pooler serves on " + String.join(", ", poolers.missing())
+                    .println("The pooler does not accept clients on " + String.join(", ", poolers.missing())
                             + "; see 'regentctl health'.");
         }
         poolers.problems().forEach(terminal()::println);

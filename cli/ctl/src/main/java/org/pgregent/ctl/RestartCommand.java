@@ -54,7 +54,10 @@ final class RestartCommand extends CtlCommand {
     static final String ROLLING = "--rolling";
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
 
-    /** A member runs Patroni, or the agents do not accept each other's requests. */
+    /**
+     * These refusals mean that the agents cannot coordinate a rolling restart themselves: a member runs Patroni, or the
+     * agents do not accept each other's requests.
+     */
     private static final Set<Reason> AGENTS_CANNOT =
             Set.of(Reason.UNSUPPORTED, Reason.FORBIDDEN, Reason.UNAUTHENTICATED);
 

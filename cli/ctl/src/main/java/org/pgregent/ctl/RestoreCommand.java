@@ -130,7 +130,7 @@ final class RestoreCommand extends AdminCommand {
                 .filter(change -> change.cancelable() || !target.hasTime());
         Result result = running.isPresent() ? resume(admin, node, running.get()) : begin(admin, node);
         say("When you no longer need the old data directories, run 'regentctl restore --discard-former'.");
-        say("New commits can be restored only from the next backup on.");
+        say("Commits made from now on cannot be restored until a new backup has been taken.");
         if (result instanceof DataReplaced replaced) {
             say(BackupListing.wayBack(ranges(admin), replaced.replacedEnd()));
         }
@@ -157,7 +157,10 @@ final class RestoreCommand extends AdminCommand {
                 false);
     }
 
-    /** A restore can take hours, so the operator learns of any other obstacle first. */
+    /**
+     * Checks that nothing prevents replacing the cluster's data, except that the copy has not been restored yet. The
+     * restore can take hours, so other obstacles should be reported before it starts.
+     */
     private void requireOnlyTheCopyMissing(Admin admin, String node) throws AdminException, InterruptedException {
         try {
             admin.planReplaceCluster(new ReplaceRequest(Optional.of(node), noDrain))
@@ -169,7 +172,10 @@ final class RestoreCommand extends AdminCommand {
         }
     }
 
-    /** An operator who has interrupted the command to correct the time must not get the first one. */
+    /**
+     * Follows a replacement that is already running. Fails if that replacement has a different target than --to,
+     * because the operator may have interrupted the first command in order to correct the time.
+     */
     private Result resume(Admin admin, String node, OperationStatus running)
             throws CtlException, AdminException, InterruptedException {
         if (target.hasTime() && !admin.copy(node).content().target().equals(target.request(terminal()))) {
@@ -179,7 +185,10 @@ final class RestoreCommand extends AdminCommand {
         return show(admin.operation(running.id()));
     }
 
-    /** The cluster is replaced already, so a failure must not make the operator repeat the command. */
+    /**
+     * Returns the time ranges that can be restored. A failure is only a warning: the data has already been replaced,
+     * and an error might lead the operator to replace it again.
+     */
     private List<BackupList.Range> ranges(Admin admin) throws InterruptedException {
         try {
             return admin.backups().ranges();
@@ -190,7 +199,8 @@ final class RestoreCommand extends AdminCommand {
     }
 
     private void explain(ClusterState state, Copy copy) {
-        // Loading a table runs its owner's functions, so a superuser must not do that.
+        // The suggested psql command connects as the table's owner. Loading a table can run functions that the owner
+        // has defined, and these must not run as a superuser.
         String primary = state.leader()
                 .map(leader -> "-h " + leader.host().orElse("PRIMARY") + " -p " + leader.port())
                 .orElse("-h PRIMARY");

@@ -24,7 +24,10 @@ final class ResumeCommand extends MaintenanceCommand {
         super(false);
     }
 
-    /** In maintenance mode a primary outlives its agent, and afterwards nothing would stop it before a failover. */
+    /**
+     * Asks for confirmation if a primary may be running without its agent, which maintenance mode allows. After the
+     * resume, a standby could be promoted while nothing stops that primary.
+     */
     @Override
     void confirm(ClusterState state) throws CtlException {
         Optional<Member> leader = state.leader();

@@ -14,7 +14,9 @@ import org.pgregent.ctl.client.Member;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.pg.sql.DirectSocketFactory;
 
-/** Finds out whether the primary has diverged from the server that is to become its source. */
+/**
+ * Checks, before a cluster is demoted, whether its primary has diverged from the server that it will replicate from.
+ */
 final class SourceCheck {
 
     private static final String USER = "postgresql.authentication.replication.";
@@ -27,7 +29,7 @@ final class SourceCheck {
         this.config = config;
     }
 
-    /** Whether a warning has said that commits are lost. */
+    /** Returns whether {@link #warning} has found a diverged source, which means that the demotion loses commits. */
     boolean foundDivergence() {
         return diverged;
     }
@@ -85,7 +87,7 @@ final class SourceCheck {
         for (String key : List.of("password", "sslmode", "sslrootcert")) {
             config.text(USER + key).ifPresent(value -> properties.put(key, value));
         }
-        // Whoever listens at that address must not get the password in clear text.
+        // By default, refuse clear-text password authentication, because the server may be an impostor.
         String methods = config.text(USER + "require_auth").orElse("!password");
         if (!methods.isEmpty()) {
             properties.put("requireAuth", methods);

@@ -49,7 +49,7 @@ abstract class StandbyClusterCommand extends CtlCommand {
 
     @Override
     final int run() throws CtlException {
-        // Invalid options are reported before the DCS is read.
+        // This call only validates the options, so that mistakes are reported before the DCS is read.
         change();
         Cluster cluster = cluster(name);
         ClusterState state = cluster.state();

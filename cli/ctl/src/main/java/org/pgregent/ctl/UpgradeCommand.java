@@ -167,9 +167,9 @@ final class UpgradeCommand extends AdminCommand {
         boolean namesAHold = noHold || hold.isPresent();
         boolean otherHold = namesAHold && !hold.equals(running.hold());
         if (version.orElseThrow() != running.version() || otherHold) {
-            throw new CtlException(
-                    "an upgrade to version %s that holds %s is running: abort it with --cancel, or see --status"
-                            .formatted(running.version(), running.hold().orElse("no standby")));
+            throw new CtlException(("an upgrade with other options is running (to version %s, keeping %s on the"
+                            + " old version): abort it with --cancel, or see --status")
+                    .formatted(running.version(), running.hold().orElse("no standby")));
         }
     }
 

@@ -19,12 +19,12 @@ import org.pgregent.operations.provisioning.ClusterSettings;
 import org.pgregent.operations.provisioning.NodeFiles;
 import org.pgregent.pg.config.PoolerSettings;
 
-/** The text with which {@code init}, {@code invite} and {@code join} end: what runs, and how to connect to it. */
+/** The summary that {@code init}, {@code invite} and {@code join} print last: the nodes, and how to connect. */
 final class ClusterSummary {
 
     private ClusterSummary() {}
 
-    /** Waits for the poolers, if the cluster has any. */
+    /** Returns the summary. If the pooler is enabled, this method first waits for the poolers to start. */
     static String of(ClientConfig config, Cluster cluster, ServerList servers, ClusterSettings settings)
             throws CtlException {
         ClusterState state = cluster.state();

@@ -190,7 +190,10 @@ record DebianServer(int version, String name, int port, boolean running, Path da
         return local;
     }
 
-    /** A trust rule for remote hosts is harmless only while the server does not listen on the network. */
+    /**
+     * Throws if pg_hba.conf has a "trust" rule for remote hosts. The adopted server will listen on the network, so such
+     * a rule would admit those hosts without a password.
+     */
     private void requireNoRemoteTrust() throws IOException, InterruptedException {
         String lines = sql("""
                 SELECT string_agg(line_number::text, ', ') FROM pg_hba_file_rules

@@ -26,8 +26,8 @@ import org.pgregent.operations.provisioning.RecoveryRecords;
 import org.pgregent.operations.provisioning.SetupException;
 
 /**
- * A stopped node on a machine that is to join a cluster. It is erased only if that cluster was recovered without it,
- * and the operator has typed the cluster's name.
+ * An old, stopped node that 'regent join' finds on this machine. It is erased only if 'regent recover' has continued
+ * the inviting cluster without it, and the operator confirms by typing the cluster's name.
  */
 final class FormerNode {
 
@@ -37,7 +37,7 @@ final class FormerNode {
             rm -rf -- "$1"/pg_tblspc/*/PG_"$(cat "$1/PG_VERSION")"_*
             """;
 
-    /** The directory stays, because it may be a mount point or a link. */
+    /** A script that empties a directory. It keeps the directory itself, which may be a mount point or a link. */
     private static final String EMPTY = "[ ! -d \"$1\" ] || find -H \"$1\" -mindepth 1 -delete";
 
     private final Path configDir;
@@ -60,8 +60,9 @@ final class FormerNode {
     }
 
     /**
-     * Returns this machine's node, or empty if there is none or the node may be in service. An agent that knows of its
-     * removal is stopped, to free its ports, and is started again if the process exits before {@link #erase}.
+     * Returns this machine's node, or empty if there is none or the node may be in service. If the agent still runs but
+     * knows that its node was removed from the cluster, it is stopped to free its ports. It is started again if this
+     * process exits before {@link #erase}.
      */
     static Optional<FormerNode> stopped(Path configDir)
             throws IOException, ConfigException, CtlException, InterruptedException {
@@ -110,7 +111,10 @@ final class FormerNode {
         return Stream.concat(dataDir.stream(), Stream.of(records.directory())).toList();
     }
 
-    /** Throws unless one of the inviter's recoveries has removed this node, and the operator agrees to erase it. */
+    /**
+     * Checks that a run of 'regent recover' in the inviting cluster has removed this node, and then asks the operator
+     * whether to erase the node. Throws if the check fails or the operator declines.
+     */
     void confirm(List<QuorumRecovery> ofInviter) throws IOException, CtlException, InterruptedException {
         List<QuorumRecovery> own = records.history(quorumSecret);
         RecoveryNotice notice = ofInviter.stream()
@@ -134,21 +138,27 @@ final class FormerNode {
         if (RecoveryProof.isSignedWith(quorumSecret, recovery.notice())) {
             return true;
         }
-        // If both sides were recovered, neither has the secret with which the other has signed.
+        // 'regent recover' may have run on both sides of a split cluster. Each side then has a new secret and cannot
+        // verify the other's signature. So also accept a recovery that removed the node on which this side was
+        // recovered.
         boolean removedOwnSurvivor = own.stream()
                 .anyMatch(rival -> rival.system().equals(recovery.system())
                         && recovery.removed().containsKey(rival.notice().survivor()));
         return removedOwnSurvivor && !own.contains(recovery);
     }
 
-    /** Deletes the data before the removal notice, so that an interruption cannot let the old database start. */
+    /**
+     * Erases the node. The notice of its removal from the cluster keeps the old database from starting, so the data is
+     * deleted before that notice, in case this method is interrupted.
+     */
     void erase() throws IOException, ConfigException, InterruptedException {
         erased = true;
         if (dataDir.isPresent()) {
             run(ERASE_TABLESPACES, dataDir.get());
             run(EMPTY, dataDir.get().resolve("pg_wal"));
             run(EMPTY, dataDir.get());
-            // A configured state directory may have other files too, and the new node does not use it.
+            // Only the default state directory is emptied. One that was configured elsewhere may contain unrelated
+            // files, and the new node does not use it.
             run(EMPTY, StateDirectory.defaultFor(dataDir.get()));
         }
         for (Path file : ConfigSource.files(configDir)) {

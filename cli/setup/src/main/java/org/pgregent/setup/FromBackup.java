@@ -135,7 +135,10 @@ final class FromBackup {
         throw new SetupException("the repository has the clusters " + names + ": choose one with --cluster");
     }
 
-    /** The requested time does not matter, because a thief can also change the backups from before the theft. */
+    /**
+     * Returns whether the newest configuration saved in the repository counts the repository as trusted. This applies
+     * to every restore time, because someone who has stolen the keys can alter older backups too.
+     */
     static boolean isTrusted(BackupCatalog repository) {
         DynamicConfig last = new DynamicConfig(
                 repository.lastConfiguration().flatMap(Json::object).orElse(Map.of()));
@@ -157,14 +160,15 @@ final class FromBackup {
         return catalog.version();
     }
 
-    /** Restores the database, and returns the new secrets that it has been given. */
+    /** Restores the database, and returns the new cluster's settings, which include newly generated passwords. */
     ClusterSettings restore(Optional<String> scope, Path bin)
             throws PostgresException, IOException, InterruptedException {
         ClusterSettings settings = ClusterSettings.generate(scope.orElse(catalog.stanza()), version(), false);
         restoreData(bin);
         readSettings();
         List<String> rules = safe(rules("hba"));
-        // Applications may use the roles of a cluster that 'regent init' has not created, so their passwords stay.
+        // If the agents' pg_hba rules are missing, the lost cluster was not created by 'regent init', and applications
+        // may use its roles. Treat it like an adopted server, so those roles keep their passwords.
         if (!rules.containsAll(NodeFiles.agentRules(settings))) {
             settings = ClusterSettings.generate(settings.scope(), version(), true);
         }
@@ -211,7 +215,8 @@ final class FromBackup {
                                 + roles.group(1) + ".")));
         if (output.contains(SUBSCRIBES)) {
             parameters.put("max_logical_replication_workers", 0);
-            System.out.println("Subscriptions stay off, because a copy would take changes away from the original."
+            System.out.println("Logical replication subscriptions are not started, because they would"
+                    + " consume changes that the original cluster may still need."
                     + " To run them, raise max_logical_replication_workers.");
         }
     }
@@ -241,7 +246,7 @@ final class FromBackup {
         return Json.object(database.read("patroni.dynamic.json")).orElse(Map.of());
     }
 
-    /** Reduces the lost cluster's configuration to what the new one keeps, once its nodes are known. */
+    /** Selects the settings that the new cluster inherits from the lost one. Some depend on whether it has standbys. */
     void inheritSettings(boolean hasStandbys) {
         InheritedSettings inherited = InheritedSettings.of(new DynamicConfig(saved), hasStandbys);
         saved.keySet().retainAll(Set.of(PoolerSettings.KEY));
@@ -282,7 +287,7 @@ final class FromBackup {
     private List<String> rules(String kind) throws PostgresException, InterruptedException {
         Object atBackup =
                 new DynamicConfig(configurationInBackup()).section("postgresql").get("pg_" + kind);
-        // Rules that were tightened after the backup must not be lost.
+        // If the rules in the dynamic configuration changed after the backup, use the newer ones: they may be stricter.
         if (new DynamicConfig(saved).section("postgresql").get("pg_" + kind) instanceof List<?> later
                 && !later.equals(atBackup)) {
             return later.stream().map(rule -> String.valueOf(rule).strip()).toList();
@@ -312,7 +317,10 @@ final class FromBackup {
         return new DynamicConfig(saved).section(PoolerSettings.KEY);
     }
 
-    /** Returns the lost cluster's dynamic configuration, with the sizes that suit the new machines. */
+    /**
+     * Returns the dynamic configuration inherited from the lost cluster. The memory sizes, WAL sizes and archive
+     * parameters in {@code ofNewCluster} override the inherited ones.
+     */
     Map<String, Object> shared(Map<String, Object> ofNewCluster) {
         ofNewCluster.forEach((name, value) -> {
             if (SIZES.contains(name) || name.startsWith("archive_")) {
@@ -322,7 +330,7 @@ final class FromBackup {
         postgresql.put("parameters", parameters);
         Map<String, Object> shared = new TreeMap<>(saved);
         shared.put("postgresql", postgresql);
-        // PoolerChoice decides about this section.
+        // The pooler section is left out here, because PoolerChoice builds it from the backup and the options.
         shared.remove(PoolerSettings.KEY);
         return shared;
     }

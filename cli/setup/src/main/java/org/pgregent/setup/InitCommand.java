@@ -153,9 +153,9 @@ public final class InitCommand extends SetupCommand {
                     + " and --node and --witness need --out: see 'regent init --help'");
         }
         if (!hasValidBackupOptions()) {
-            throw new SetupException(
-                    "--from-backup excludes --adopt, --out and --postgres-version, and --to, --set, --timeline"
-                            + " and --accept-gap need it: see 'regent init --help'");
+            throw new SetupException("--from-backup cannot be combined with --adopt, --out or --postgres-version."
+                    + " The options --to, --set, --timeline"
+                    + " and --accept-gap require --from-backup: see 'regent init --help'");
         }
     }
 
@@ -199,7 +199,8 @@ public final class InitCommand extends SetupCommand {
         int machines = machineCount();
         Machine machine = new Machine(local, configDir, false, ANY_REMOTE_HOST);
         Node own = machine.node();
-        // PgBouncer is checked before a restore, which may take hours. Its port may come from the backup.
+        // Check PgBouncer now, because a restore may take hours. The pooler's port is checked later, because the backup
+        // may specify it.
         PoolerChoice.requireFit(own, List.of(), pooler.section(Map.of()));
         Optional<DebianServer> adopted = adopt ? Optional.of(serverToAdopt(machine)) : Optional.empty();
         if (backup.location.isPresent()) {
@@ -278,7 +279,10 @@ public final class InitCommand extends SetupCommand {
         }
     }
 
-    /** The first quorum needs every machine, so the database keeps running until all other agents are up. */
+    /**
+     * Starts the other machines' agents before this one's. The quorum first forms only when all machines are up, so the
+     * adopted database keeps serving clients until the others are ready.
+     */
     private static void startWithAdoptedServer(
             Machine machine, Invitation invitation, DebianServer adopted, ClusterSettings settings)
             throws IOException, InterruptedException {

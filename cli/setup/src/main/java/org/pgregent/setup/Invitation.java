@@ -62,7 +62,7 @@ final class Invitation implements AutoCloseable {
             The token is valid until %s. Any machine that joins with it receives the cluster's secrets.
             Other users of a machine can see a command line; if it has any, run 'sudo regent join' and paste the token.""";
 
-    /** An intruder may be watching the process list, so the token is not an argument. */
+    /** These instructions have the token pasted, because an intruder could read an argument in the process list. */
     private static final String HOW_TO_ROTATE = """
             On %s, run 'sudo regent rotate -', and paste this token:
 
@@ -128,7 +128,8 @@ final class Invitation implements AutoCloseable {
         }
         this.ca = ca;
         this.settings = settings;
-        // This key exists only in this process, so no machine can pose as the inviter with the keys that it holds.
+        // The inviter identifies itself with a temporary CA whose key exists only in this process. Even a machine that
+        // has the cluster's CA key therefore cannot pose as the inviter.
         Authority own = Authority.create("invitation");
         this.token = Token.create(
                 new HostPort(address, options.port), own.certificate(), Duration.ofMinutes(options.minutes));
@@ -233,7 +234,10 @@ final class Invitation implements AutoCloseable {
         return nodes();
     }
 
-    /** Passes the cluster's recoveries on, so that the new node also recognizes the machines that they removed. */
+    /**
+     * Sets the history of 'regent recover' runs that is sent to joining nodes. With it, a new node can recognize the
+     * machines that those runs removed from the cluster.
+     */
     void passOn(List<QuorumRecovery> history) {
         recoveries = history;
     }
@@ -254,7 +258,7 @@ final class Invitation implements AutoCloseable {
         }
     }
 
-    /** Returns the resources that are available on this machine and on every database node that has joined. */
+    /** Returns the resources, such as memory, that all database nodes have at least, including this machine. */
     Resources sharedWith(Resources own) {
         return nodes().stream()
                 .filter(resources::containsKey)
@@ -329,13 +333,13 @@ final class Invitation implements AutoCloseable {
     }
 
     /**
-     * Performs a step of a rotation on all machines at once, including this one, and returns the results by name.
-     * Unlike a report, it fails if one of the {@code expected} other machines has left.
+     * Performs a step of a rotation on all machines at once, including this one, and returns the results by node name.
+     * Fails if fewer than {@code expected} other machines are still connected.
      */
     Map<String, String> perform(Channel.Perform step, NodeRotation own, int expected)
             throws IOException, InterruptedException {
         if (guests.size() < expected) {
-            throw new SetupException("the command has exited on another machine");
+            throw new SetupException("'regent rotate' has exited early on another machine");
         }
         for (Guest guest : guests) {
             try {
@@ -389,7 +393,7 @@ final class Invitation implements AutoCloseable {
                     return;
                 }
                 if (state.members().stream().anyMatch(Member::isCloning)) {
-                    // Cloning a large database may take any time.
+                    // Restart the timeout while a member is cloning, which can take very long for a large database.
                     deadline = Deadline.in(START_TIMEOUT);
                 }
                 if (!state.members().isEmpty()) {

@@ -103,7 +103,10 @@ public final class InviteCommand extends SetupCommand {
                 .toList();
     }
 
-    /** A listed node may join again under its name and address, unless it is a running member. */
+    /**
+     * Throws if the candidate conflicts with a node in the quorum's server list. As an exception, a node that is not
+     * running may join again with the same name and address.
+     */
     private static void requireAdmissible(Node candidate, ServerList servers, ClusterState running)
             throws SetupException {
         boolean rejoins =

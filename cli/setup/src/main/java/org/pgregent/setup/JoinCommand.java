@@ -110,7 +110,7 @@ public final class JoinCommand extends SetupCommand {
 
     private static List<QuorumRecovery> recoveriesIn(Channel.Offer offer) throws SetupException {
         return RecoveryJson.parseHistory(offer.recoveries())
-                .orElseThrow(() -> new SetupException(
-                        "the offer is invalid: install the same version of pgregent on all machines"));
+                .orElseThrow(() -> new SetupException("the inviting machine's message cannot be read:"
+                        + " install the same version of pgregent on all machines"));
     }
 }

@@ -97,7 +97,10 @@ final class Machine {
         this(options, configDir, witness, other, Optional.empty());
     }
 
-    /** The checks tolerate the files of {@code former}, which the caller must erase before {@link #install}. */
+    /**
+     * Checks that a node can be set up on this machine. Files of the old node {@code former} do not fail the checks,
+     * but the caller must erase them before {@link #install}.
+     */
     Machine(Options options, Path configDir, boolean witness, String other, Optional<FormerNode> former)
             throws IOException, ConfigException, InterruptedException {
         SetupCommand.requireRoot();

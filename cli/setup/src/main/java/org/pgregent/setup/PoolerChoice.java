@@ -29,7 +29,7 @@ final class PoolerChoice {
     @Option(names = "--no-pooler", hidden = true)
     private boolean declined;
 
-    /** Checks the options, and says what a pooler breaks if one is wanted. */
+    /** Validates the options. With --pooler, also warns that transaction pooling breaks some applications. */
     void announce(boolean adopts) throws SetupException {
         if (!wanted) {
             if (acceptsAdvisories) {
@@ -38,17 +38,19 @@ final class PoolerChoice {
             return;
         }
         if (declined) {
-            throw new SetupException("--pooler excludes --no-pooler");
+            throw new SetupException("--pooler cannot be combined with --no-pooler");
         }
         if (adopts) {
-            // Adding rules would give access that the adopted server has not given.
-            throw new SetupException("--pooler excludes --adopt, because the adopted pg_hba.conf must first admit the"
-                    + " clients from the nodes' addresses too: run 'regentctl pooler enable' after that");
+            // The pooler needs more pg_hba.conf rules. They are not added automatically, because they could admit
+            // clients that the adopted server has rejected so far.
+            throw new SetupException("--pooler cannot be combined with --adopt. Adopt the server first,"
+                    + " change its pg_hba.conf to admit"
+                    + " clients from the nodes' addresses too, and then run 'regentctl pooler enable'");
         }
         System.out.println(Poolers.WARNING);
     }
 
-    /** Says which versions the agents will run, for machines that this command cannot check. */
+    /** Prints which PgBouncer versions the agents accept. It is used when the installed versions cannot be checked. */
     void announceVersions() {
         if (!wanted) {
             return;
@@ -75,7 +77,7 @@ final class PoolerChoice {
         return section;
     }
 
-    /** Tells the operator if the lost cluster's clients will miss their pooler. */
+    /** Warns if the cluster in the backup had a pooler and the new cluster will have none. */
     void announceDifferenceFrom(Map<String, Object> saved) {
         if (!wanted && settings(saved).enabled()) {
             System.out.println("The lost cluster had a pooler, but this one gets none without --pooler."

@@ -105,7 +105,8 @@ public final class RecoverCommand extends SetupCommand {
         data.readOwnWal();
         Optional<WorkRecord> held = heldWork(config);
         if (held.isPresent()) {
-            terminal.println("This is the standby that an upgrade has held. It RETURNS TO THE OLD VERSION,"
+            terminal.println("This standby was kept on the old PostgreSQL version during an upgrade."
+                    + " The cluster RETURNS TO THE OLD VERSION,"
                     + " and lacks all commits since the upgrade.");
         } else {
             data.readArchive(withoutArchive);
@@ -121,7 +122,8 @@ public final class RecoverCommand extends SetupCommand {
         }
         Timeline usedTimeline = data.install();
         allowWrites(config, server, held);
-        // The notice is saved first, because it cannot be signed once the old secret is gone.
+        // The recovery notice tells the lost machines that they were removed. It must be signed with the old quorum
+        // secret, so it is signed and saved before that secret is replaced.
         RecoveryNotice notice = RecoveryProof.sign(
                 LocalMachine.text(config, SECRET),
                 new NodeName(name),
@@ -130,7 +132,8 @@ public final class RecoverCommand extends SetupCommand {
         history.add(new QuorumRecovery(notice, apiUrls(others, evidence), system, usedTimeline));
         records.save(history);
         NodeRotation.eraseQuorum(config, Optional.empty());
-        // The server list is written last, so that an interruption leaves no one-node quorum with the old secret.
+        // Write the new secret before the one-node server list. In the opposite order, an interruption would leave a
+        // one-node quorum that still uses the old secret.
         for (Map.Entry<Path, String> file : files.entrySet()) {
             NodeFiles.replace(file.getKey(), file.getValue());
         }
@@ -154,7 +157,7 @@ public final class RecoverCommand extends SetupCommand {
     /** Returns the hosts of all other machines, by node name. */
     private static Map<String, String> otherHosts(String ownName, ServerList servers, Evidence evidence) {
         Map<String, String> others = new TreeMap<>();
-        // This node's server list lacks the machines that were invited since its last refresh.
+        // Include the last known members too, because this node's server list may lack recently added machines.
         evidence.members().forEach((member, url) -> {
             String host = URI.create(url).getHost();
             if (host != null) {
@@ -170,7 +173,8 @@ public final class RecoverCommand extends SetupCommand {
             throws IOException, InterruptedException {
         terminal.println(
                 name + " is the primary, and has the only copy of the data. Add machines with 'sudo regent invite'.");
-        terminal.println("Keep clients away from the lost machines. A machine that returns stops only when it reaches"
+        terminal.println("Keep clients away from the lost machines. If one comes back,"
+                + " its PostgreSQL is stopped only once it can contact"
                 + " this agent. If somebody else may have its disk, run 'sudo regent rotate'.");
         if (distrusts) {
             terminal.println(ExposedBackups.advice(server.dynamicConfiguration()));
@@ -191,7 +195,7 @@ public final class RecoverCommand extends SetupCommand {
         }
     }
 
-    /** Returns this node's part in an upgrade, if it is the standby that keeps the old version. */
+    /** Returns this node's record of a major upgrade, if the upgrade has kept this standby on the old version. */
     private static Optional<WorkRecord> heldWork(ClientConfig config) throws IOException, InterruptedException {
         LocalMachine.requireKnownFormat(config);
         Optional<WorkRecord> work =
@@ -294,12 +298,13 @@ public final class RecoverCommand extends SetupCommand {
                 + " No commit is missing if this node was the last primary.");
         if (!Collections.disjoint(server.dynamicConfiguration().keySet(), Set.of("pause", STRICT))) {
             terminal.println("Maintenance mode and " + STRICT
-                    + " will be off, because either would keep one node from accepting writes.");
+                    + " will be turned off, because either would keep a lone node from accepting writes.");
         }
         String scope = LocalMachine.text(config, "scope");
         String question = "Are " + others + " switched off, and will they stay off? Then type the cluster's name";
         if (!terminal.prompt(question, Optional.empty()).equals(scope)) {
-            throw new SetupException("the cluster's name is " + scope + ". Nothing was changed");
+            throw new SetupException(
+                    "the name does not match; the cluster's name is " + scope + ". Nothing was changed");
         }
     }
 
@@ -319,7 +324,7 @@ public final class RecoverCommand extends SetupCommand {
         while (!query(server, "SELECT pg_is_in_recovery()").equals(Optional.of("f"))) {
             Optional<String> position = query(server, "SELECT pg_last_wal_replay_lsn()");
             if (position.isPresent() && !position.equals(replayed)) {
-                // The replay of a long archive may take any time.
+                // Restart the timeout whenever replay advances, because replaying a large archive can take very long.
                 replayed = position;
                 deadline = Deadline.in(START_TIMEOUT);
             }

@@ -81,7 +81,10 @@ public final class RenewCommand extends SetupCommand {
         return !ifDue || Renewal.isDue(certificate, Instant.now());
     }
 
-    /** A failure is only a warning, because this node's own renewal has succeeded, and health reports the witness. */
+    /**
+     * Renews the witnesses' certificates. A failure is only a warning, because this node's own renewal has succeeded,
+     * and 'regentctl health' reports a witness whose certificate is about to expire.
+     */
     private void renewWitnesses(QuorumAdmin quorum) throws CtlException {
         List<ServerList.Server> servers;
         try {
@@ -104,7 +107,8 @@ public final class RenewCommand extends SetupCommand {
     }
 
     /**
-     * Renews only a certificate that this CA has issued to that name, so a renewal never certifies a new key or name.
+     * Renews the certificate that the witness presents, provided that the cluster's CA issued it to that witness. A
+     * renewal therefore never certifies a new key or name.
      */
     private void renewWitness(QuorumAdmin quorum, ServerList.Server witness)
             throws IOException, GeneralSecurityException, CtlException {
@@ -121,7 +125,10 @@ public final class RenewCommand extends SetupCommand {
         }
     }
 
-    /** A witness whose certificate has expired cannot read the DCS, so the operator copies this file to it. */
+    /**
+     * Returns the file for a witness's renewed certificate. If the old certificate has expired, the witness cannot
+     * fetch the new one from the DCS, so the operator copies this file to the witness.
+     */
     private Path copyFor(String witness) {
         return configDir.resolve("witness-" + witness + ".crt");
     }

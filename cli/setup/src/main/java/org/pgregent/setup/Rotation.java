@@ -39,7 +39,10 @@ import org.pgregent.operations.provisioning.PendingRotation;
 import org.pgregent.operations.provisioning.ServerState;
 import org.pgregent.operations.provisioning.SetupException;
 
-/** Directs a rotation from the machine on which the operator has begun it. ADR 20 explains the order of its steps. */
+/**
+ * Coordinates 'regent rotate', which replaces the cluster's secrets. It runs on the machine where the operator started
+ * the rotation. ADR 20 explains the order of the steps.
+ */
 final class Rotation {
 
     private static final Duration START_TIMEOUT = Duration.ofMinutes(5);
@@ -72,7 +75,8 @@ final class Rotation {
             outcome = STOPPED;
         }
         ClusterSettings settings = ClusterSettings.read(config, 0).withNewSecrets();
-        // An intruder can write the server list in the DCS, so that list may only add machines to the local list.
+        // An intruder may have removed machines from the server list in the DCS. So start with this node's own list,
+        // and use the one in the DCS only to learn of additional machines.
         ServerList local;
         Set<String> known = new TreeSet<>(pending.recipients());
         Map<String, Object> dynamic = server.dynamicConfiguration();
@@ -85,11 +89,13 @@ final class Rotation {
                 shown.addAll(NodeRotation.privilegedSettings(
                         "", sharedConfig(connector).document()));
             } catch (CtlException e) {
-                System.out.println("This node's own files are used, because the DCS does not answer.");
+                System.out.println("The DCS does not answer, so the nodes and settings below come from"
+                        + " this node's files and may be outdated.");
             }
         }
         if (dynamic.get("standby_cluster") instanceof Map<?, ?> source && !source.isEmpty()) {
-            throw new SetupException("a standby cluster cannot change the passwords, which are those of its source");
+            throw new SetupException("a standby cluster cannot change its passwords,"
+                    + " because they are replicated from the source cluster");
         }
         List<String> machines = remaining(local, known, without);
         Authority ca = pending.authority(settings.scope(), machines);
@@ -148,13 +154,16 @@ final class Rotation {
                     + " more than half of " + local.names() + " must remain");
         }
         if (2 * machines.size() <= known.size()) {
-            System.out.println("WARNING: by the list in the DCS, " + String.join(", ", without)
+            System.out.println("WARNING: according to the server list in the DCS, " + String.join(", ", without)
                     + " could form a quorum and elect a second primary. Power them off first.");
         }
         return machines;
     }
 
-    /** This node's list may be outdated. Machines that are left out unknowingly would keep a quorum of their own. */
+    /**
+     * Throws if another node knows a machine that neither takes part nor is named in --without. This node's server list
+     * may be outdated, and overlooked machines could keep running a quorum of their own.
+     */
     private void requireAllKnown(Invitation invitation, List<String> machines, List<String> without)
             throws IOException, InterruptedException {
         for (Map.Entry<String, String> list :
@@ -168,7 +177,7 @@ final class Rotation {
         }
     }
 
-    /** Returns the privileges that the operator has not seen yet, which then count as seen. */
+    /** Returns the privileged roles and settings that the operator has not been shown yet, and marks them as shown. */
     private String unconfirmedPrivileges(Invitation invitation) throws IOException, InterruptedException {
         List<String> unseen = new ArrayList<>();
         for (String privileges : perform(invitation, Step.LIST_PRIVILEGES, "").values()) {
@@ -212,12 +221,15 @@ final class Rotation {
         System.out.flush();
         if (!SetupCommand.readLine().strip().matches("(?i)y|yes")) {
             System.out.println();
-            throw new SetupException(
-                    "not confirmed, so nothing was changed. When you repeat the command, the bundle will be the same");
+            throw new SetupException("not confirmed, so nothing was changed."
+                    + " When you repeat the command, the CA bundle for the clients will be the same");
         }
     }
 
-    /** The machines report their own addresses, because an intruder could have changed those in the DCS. */
+    /**
+     * Builds the new quorum's server list. It uses the addresses that the machines have reported themselves, because an
+     * intruder could have changed the addresses in the DCS.
+     */
     private ServerList newQuorum(ServerList local) {
         List<ServerList.Server> servers = new ArrayList<>();
         int highestId = local.highestId();
@@ -316,7 +328,10 @@ final class Rotation {
         ServerState.requireOnePrimary(states);
     }
 
-    /** After an interrupted rotation there may be no DCS. The next step then finds that the agents are still paused. */
+    /**
+     * Turns maintenance mode on. A failure is tolerated, because the DCS may be down after an interrupted rotation. The
+     * agents are then still paused from that attempt, which the next step checks.
+     */
     private void pause() throws IOException {
         try (ClusterConnector connector = SetupCommand.connector(config)) {
             if (!NodeRotation.isPaused(sharedConfig(connector).document())) {
@@ -324,7 +339,8 @@ final class Rotation {
                 setPause(connector, true);
             }
         } catch (CtlException e) {
-            System.out.println("The DCS does not accept the pause, which is expected after an interrupted rotation.");
+            System.out.println("Maintenance mode could not be turned on in the DCS."
+                    + " This is expected after an interrupted rotation.");
         }
     }
 
@@ -370,7 +386,8 @@ final class Rotation {
             }
             invitation.report("Waiting for the new quorum.");
         }
-        throw new SetupException("the cluster is not complete after " + START_TIMEOUT.toMinutes() + " minutes ("
+        throw new SetupException("not all nodes have rejoined the cluster after "
+                + START_TIMEOUT.toMinutes() + " minutes ("
                 + problem + "); 'journalctl -u pgregent' on each node shows what its agent waits for");
     }
 

@@ -98,7 +98,7 @@ abstract class SetupCommand implements Callable<Integer> {
     }
 
     static String readLine() throws IOException {
-        // Nothing is read ahead, because the next line may answer the next question.
+        // Read byte by byte, because a buffered reader could consume the answer to the next prompt.
         ByteArrayOutputStream line = new ByteArrayOutputStream();
         for (int next = System.in.read(); next >= 0 && next != '\n'; next = System.in.read()) {
             line.write(next);

@@ -27,10 +27,16 @@ import org.pgregent.operations.provisioning.LocalServer;
 import org.pgregent.operations.provisioning.SetupException;
 import org.pgregent.pg.config.BackupSettings;
 
-/** Completes the node's WAL from the archive for {@code regent recover}, and says what the data contains. */
+/**
+ * Fetches the archived WAL that the surviving node lacks for {@code regent recover}, and tells the operator up to which
+ * point the data is recovered.
+ */
 final class SurvivorData {
 
-    /** If the archive is not read, the promotion allows for this many failovers that the node has missed. */
+    /**
+     * The number of timelines that the promotion skips if the archive was not read. Failovers that this node has missed
+     * may already have used those timeline numbers.
+     */
     private static final int UNSEEN_TIMELINES = 10;
 
     private final ClientConfig config;
@@ -60,7 +66,10 @@ final class SurvivorData {
         }
     }
 
-    /** Fetches the WAL that continues this node's. Throws unless the operator accepts what cannot be replayed. */
+    /**
+     * Fetches the archived WAL that follows the end of this node's WAL. If some archived commits may be missing, it
+     * asks whether to continue, and throws if the operator declines.
+     */
     void readArchive(boolean skip) throws IOException, CtlException, InterruptedException {
         Map<String, Object> postgresql = new DynamicConfig(server.dynamicConfiguration()).section("postgresql");
         Optional<BackupSettings> backup = BackupSettings.of(postgresql);
@@ -98,7 +107,10 @@ final class SurvivorData {
         }
     }
 
-    /** The archive itself does not show a gap at its end. */
+    /**
+     * Returns when the cluster recorded that some WAL was never archived, if it did. This is read from the agent's
+     * records, because the archive itself cannot show that its newest WAL is missing.
+     */
     private Optional<Instant> recordedGap() throws IOException, InterruptedException {
         Path file = StateEntry.BACKUP_RECORDS.in(config.stateDir().orElseThrow());
         try {
@@ -127,7 +139,7 @@ final class SurvivorData {
             fetched = Optional.of(result);
             omissions.addAll(result.omissions());
             if (!result.files().isEmpty()) {
-                terminal.println("The archive continues this node's WAL up to " + describe(result.end()));
+                terminal.println("The archive has more WAL than this node, up to " + describe(result.end()));
             } else if (omissions.isEmpty()) {
                 terminal.println("The archive has no later WAL.");
             }
@@ -156,8 +168,8 @@ final class SurvivorData {
     }
 
     /**
-     * Adds the fetched WAL to that of the stopped server, and returns the timeline that the promotion must exceed.
-     * Ctrl-C waits for this method.
+     * Adds the fetched WAL to the stopped server's WAL. Returns the highest timeline that may have been used, so that
+     * the promotion can choose a higher one. After Ctrl-C, the cleanup waits until this method has finished.
      */
     synchronized Timeline install() throws PostgresException, IOException, InterruptedException {
         if (fetched.isPresent() && !fetched.get().files().isEmpty()) {
@@ -170,14 +182,19 @@ final class SurvivorData {
         }
         Timeline assumed = new Timeline(wal.timeline().number() + (hasArchive ? UNSEEN_TIMELINES : 0));
         Timeline used = fetched.map(ArchiveCatchUp.Fetched::highestTimeline).orElse(assumed);
-        // The operator's own restore_command needs the placeholders, and lets the agent see which files exist.
+        // Skipped timelines get placeholder history files. Keep them out of a managed repository, where they would
+        // overwrite the real files. An archive with the operator's own restore_command does need them, and there the
+        // agent can check which files already exist.
         if (isManaged) {
             wal.markHistoriesArchived(used);
         }
         return used;
     }
 
-    /** Says what the promoted server has replayed, and throws if that is less than the operator has confirmed. */
+    /**
+     * Prints how far the promoted server has replayed the WAL. Throws if replay ended before the position that the
+     * operator was shown when confirming the recovery.
+     */
     void report() throws PostgresException, IOException, InterruptedException {
         Lsn replayed = wal.promotedAt();
         Optional<LocalWal.End> expected =
@@ -185,8 +202,9 @@ final class SurvivorData {
         Lsn confirmed = expected.map(end -> end.end().position()).orElse(Lsn.ZERO);
         Optional<Instant> lastCommit = Optional.empty();
         if (!replayed.equals(confirmed)) {
-            // PostgreSQL's time is used only if the replay ended elsewhere than expected. It may be the time of a
-            // rollback, and it is missing if the replay began after the last commit.
+            // Replay ended at an unexpected position, so ask PostgreSQL for the time of the last transaction. This is
+            // only a fallback: the time may belong to a rollback, and it is missing if replay began after the last
+            // commit.
             lastCommit = lastReplayedTransaction();
         }
         if (lastCommit.isEmpty() && !replayed.isBefore(confirmed)) {
@@ -194,10 +212,10 @@ final class SurvivorData {
         }
         if (lastCommit.isPresent()) {
             terminal.println(
-                    "The data ends with the commit of %s, and the WAL at %s.".formatted(lastCommit.get(), replayed));
+                    "The data ends with the commit of %s, at WAL position %s.".formatted(lastCommit.get(), replayed));
         } else {
             terminal.println(
-                    "The data ends at %s. Its last commit is older than the WAL that is left.".formatted(replayed));
+                    "The data ends at WAL position %s. The time of its last commit is unknown.".formatted(replayed));
         }
         omissions.forEach(terminal::println);
         if (replayed.isBefore(confirmed)) {

@@ -76,9 +76,9 @@ public final class Admin {
     }
 
     /**
-     * Returns a client that gives this ID to the operation that it starts. A request that is repeated with the same ID,
-     * even by another process, returns the first operation instead of running again. The member that runs an operation
-     * remembers its ID, so the work can run again elsewhere if that member is lost.
+     * Returns a client that uses this ID for the operation that it starts. Repeating a request with the same ID, even
+     * from another process, returns the existing operation. However, only the member that runs the operation remembers
+     * the ID. If that member is lost, a repeated request may run the work again.
      */
     public Admin withId(String operationId) {
         Call.requireValidId(operationId);
@@ -100,7 +100,7 @@ public final class Admin {
         return agents.send(Endpoints.OPERATIONS, Call.of(new Empty()));
     }
 
-    /** Finds an operation, whoever has started it. */
+    /** Looks up an operation by its ID, even if another client has started it. */
     public Operation<Result> operation(String operationId) throws AdminException, InterruptedException {
         return new Operation<>(
                 agents,
@@ -193,7 +193,7 @@ public final class Admin {
         return agents.send(Endpoints.GENERATION, Call.of(new Empty()));
     }
 
-    /** Tries a repository on all members, and plans daily backups and WAL archiving. */
+    /** Tests that all members can use the repository, and returns a plan to enable daily backups and WAL archiving. */
     public Operation<Plan> planEnableBackups(EnableBackups request) throws AdminException, InterruptedException {
         if (request.repository().hasSecrets() && !agents.useTls()) {
             throw new RefusedException("the repository's keys are sent only with TLS: use the agents' https URLs");
@@ -206,7 +206,10 @@ public final class Admin {
         return start(Endpoints.PLAN_DISABLE_BACKUPS, new Empty(), Plan.class);
     }
 
-    /** Plans to declare, after a rotation, that nobody else has had the repository's keys. */
+    /**
+     * Plans to mark the backup repository as trusted again after a rotation of the cluster's secrets. Confirm the plan
+     * only if no outsider has had the repository's keys.
+     */
     public Operation<Plan> planTrustRepository() throws AdminException, InterruptedException {
         return start(Endpoints.PLAN_TRUST_REPOSITORY, new Empty(), Plan.class);
     }
@@ -274,7 +277,7 @@ public final class Admin {
             return sslContext(ReloadingTls.of(files).context());
         }
 
-        /** Replaces {@link #ca}, for agents that require a client certificate. */
+        /** Sets the TLS context. Use this instead of {@link #ca} if the agents require a client certificate. */
         public Builder sslContext(SSLContext context) {
             tls = Optional.of(context);
             return this;

@@ -14,11 +14,11 @@ import org.pgregent.admin.protocol.Endpoint;
 import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.admin.protocol.Transport;
 
-/** Sends each request to the first agent that can answer it, beginning with the one that has answered last. */
+/** Tries the agents in turn until one answers a request. The agent that answered most recently is tried first. */
 final class Agents {
     private static final Duration QUICK = Duration.ofSeconds(20);
 
-    /** This exceeds the time that an agent gives the member to which it passes a request on. */
+    /** The timeout for slow requests. It is longer than an agent's own timeout for forwarding a request to a member. */
     private static final Duration SLOW = Duration.ofSeconds(120);
 
     /** After these refusals, another agent may still accept the request. */

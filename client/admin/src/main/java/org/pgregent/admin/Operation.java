@@ -51,7 +51,7 @@ public final class Operation<R extends Result> {
         return now;
     }
 
-    /** Sets the listener to which {@link #await} passes each step, in the thread that waits. */
+    /** Sets a listener for progress messages. It runs in the thread that calls {@link #await}. */
     public Operation<R> onProgress(Consumer<String> steps) {
         listener = steps;
         return this;

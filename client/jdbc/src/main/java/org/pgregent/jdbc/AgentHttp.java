@@ -8,7 +8,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Keeps the requests to the agents independent of the application's proxy and of its use of the common pool. */
+/**
+ * Sends HTTP requests to the agents. It uses neither the application's proxy settings nor the common ForkJoinPool,
+ * which the application may be blocking.
+ */
 final class AgentHttp {
 
     private AgentHttp() {}

@@ -25,7 +25,8 @@ import org.postgresql.ssl.LazyKeyManager;
 import org.postgresql.ssl.PKCS12KeyManager;
 
 /**
- * Trusts the CAs in a file, which is read for each handshake, so that they can be replaced while the application runs.
+ * A trust manager for the CA certificates in a file. It rereads the file for each handshake, so that the certificates
+ * can be replaced while the application runs.
  */
 final class AgentTls implements X509TrustManager {
 

@@ -43,7 +43,10 @@ final class AgentWatcher implements Runnable {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
     private static final int POLLS_BEFORE_NEXT_STREAM = 5;
 
-    /** Why an agent is unavailable. {@code permanent}: the client's settings do not fit, so waiting does not help. */
+    /**
+     * Why an agent is unavailable. A failure is {@code permanent} if the client's settings are wrong, so that retrying
+     * does not help.
+     */
     record Failure(String text, boolean permanent) {}
 
     private final HttpClient http;
@@ -113,8 +116,8 @@ final class AgentWatcher implements Runnable {
     }
 
     /**
-     * Tries the other scheme to find out whether TLS is the cause. That request has no secret, and its answer is not
-     * used.
+     * Explains why a request has failed. To detect a TLS mismatch, it may try HTTP instead of HTTPS, or the reverse.
+     * That test request carries no credentials, and the content of its response is ignored.
      */
     private Failure diagnose(Exception failure) throws InterruptedException {
         boolean https = agent.getScheme().equals("https");
@@ -211,7 +214,7 @@ final class AgentWatcher implements Runnable {
         failing = false;
     }
 
-    /** Fails a response, or a line of an event stream, that is too large for the application's heap. */
+    /** Limits the size of a response, or of each line of an event stream, to protect the application's heap. */
     private static final class BoundedBody<T> implements BodySubscriber<T> {
         private static final int BYTES_MAX = 1 << 20;
 
@@ -266,8 +269,9 @@ final class AgentWatcher implements Runnable {
     }
 
     /**
-     * Queues the lines that each part of a response completes. An empty element marks its end. The JDK's line
-     * subscriber needs quadratic time, which is several seconds for the longest line that an impostor can send.
+     * Splits a response into lines and queues them. An empty element marks the end of the response. The JDK's line
+     * subscriber is not used, because its time grows quadratically with the length of a line: a malicious server could
+     * keep it busy for several seconds.
      */
     private static final class Lines implements Flow.Subscriber<List<ByteBuffer>> {
         final BlockingQueue<Optional<List<String>>> queue = new LinkedBlockingQueue<>();

@@ -50,7 +50,9 @@ public final class Cluster implements AutoCloseable {
 
     private final List<URI> seeds;
 
-    /** An application that has chosen HTTPS never sends its password, or trusts an answer, without TLS. */
+    /**
+     * True if the application has specified an HTTPS URL for any agent. All agents are then contacted only over TLS.
+     */
     private final boolean tlsOnly;
 
     private final HttpClient http;
@@ -217,9 +219,10 @@ public final class Cluster implements AutoCloseable {
     }
 
     /**
-     * Returns whether an agent has answered, or all that the application has named have failed.
+     * Returns whether the first attempt to contact the agents is over: either an agent has answered, or all configured
+     * agents have failed.
      *
-     * @throws SQLException if none has ever answered, and the application's settings are the cause
+     * @throws SQLException if no agent has ever answered, and the application's settings are the cause
      */
     boolean requireUsable() throws SQLException {
         if (answered || !failures.keySet().containsAll(seeds)) {

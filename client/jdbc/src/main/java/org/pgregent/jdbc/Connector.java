@@ -55,7 +55,10 @@ final class Connector {
         }
     }
 
-    /** Shows {@link #open} the socket that the driver creates. It is public only for the driver. */
+    /**
+     * A socket factory that lets {@link #open} obtain the TCP socket of a new connection. It is public only so that the
+     * PostgreSQL driver can instantiate it.
+     */
     public static final class Sockets extends SocketFactory {
 
         private static final ThreadLocal<AtomicReference<@Nullable Socket>> CREATED = new ThreadLocal<>();
@@ -102,8 +105,8 @@ final class Connector {
     private static final class DirectSocket extends Socket {
 
         /**
-         * The wait for a lost machine ends after 25 s instead of two hours, even if no agent or other server can
-         * be asked. The options are found by name, because not every platform or Java runtime has them.
+         * TCP keepalive options that detect a dead machine after 25 s instead of the usual two hours, without help from
+         * an agent or another server. They are looked up by name, because not every platform or Java runtime has them.
          */
         private static final Map<String, Integer> KEEPALIVE =
                 Map.of("TCP_KEEPIDLE", 10, "TCP_KEEPINTERVAL", 5, "TCP_KEEPCOUNT", 3);
@@ -143,11 +146,12 @@ final class Connector {
             PGProperty.SOCKET_FACTORY.set(properties, Sockets.class.getName());
         }
         if (settings.containsKey("sslrootcert")) {
-            // The driver would otherwise ignore the CA.
+            // With its default sslmode, the PostgreSQL driver would ignore sslrootcert.
             PGProperty.SSL_MODE.set(properties, "verify-full");
         }
         properties.putAll(settings);
-        // With a login timeout, the driver would connect on another thread.
+        // Disable the login timeout. With one, the driver would connect on another thread, where Sockets could not
+        // capture the socket.
         PGProperty.LOGIN_TIMEOUT.set(properties, 0);
         // The server must notice a lost client soon, because that client's sessions would block each drain.
         PGProperty.OPTIONS.set(
@@ -165,7 +169,8 @@ final class Connector {
             PGProperty.APPLICATION_NAME.set(settings, "pgregent-jdbc monitor");
             PGProperty.CURRENT_SCHEMA.set(settings, "pg_catalog");
         }
-        // The address is not part of the URL, where it could add parameters that override the application's.
+        // Pass the address as properties. In the URL, a malicious address could inject parameters that override the
+        // application's.
         int colon = address.lastIndexOf(':');
         PGProperty.PG_HOST.set(settings, address.substring(0, colon));
         PGProperty.PG_PORT.set(settings, address.substring(colon + 1));

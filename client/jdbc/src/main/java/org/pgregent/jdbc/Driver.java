@@ -23,9 +23,9 @@ import org.postgresql.PGProperty;
  * }</pre>
  *
  * <p>It waits for a primary when it connects, and aborts the connections to a server that is lost. A connection never
- * changes its session; {@link RegentDataSource} lists the errors with which it ends. The parameters {@code
- * targetServerType}, {@code maxLagBytes}, {@code agentTls}, {@code servers} and {@code loginTimeout} are its own. All
- * others are passed to the PostgreSQL driver.
+ * reconnects; {@link RegentDataSource} lists the errors that report a lost session. The parameters {@code
+ * targetServerType}, {@code maxLagBytes}, {@code agentTls}, {@code servers} and {@code loginTimeout} are read by this
+ * driver. All others are passed to the PostgreSQL driver.
  */
 public final class Driver implements java.sql.Driver {
 
@@ -87,7 +87,10 @@ public final class Driver implements java.sql.Driver {
         }
     }
 
-    /** An application server deregisters the driver when it removes the application, whose threads must then exit. */
+    /**
+     * Closes all routers, so that their threads exit. This runs when the driver is deregistered, which an application
+     * server does when it undeploys the application.
+     */
     private static void closeAll() {
         LOCK.lock();
         try {

@@ -39,8 +39,9 @@ final class JdbcCalls implements InvocationHandler {
     private static final Set<String> SERVER_TIMEOUTS = Set.of("25P03", "25P04", "57P05");
 
     /**
-     * Matches SQL that may commit although autocommit is off; after a ROLLBACK, the next statement does. It is used
-     * only after an error, and can only turn "rolled back" into "in doubt".
+     * Matches SQL that may commit although autocommit is off. ROLLBACK is included, because a statement that follows it
+     * in the same string commits by itself. The pattern is used only after an error, so at worst a false match reports
+     * a rolled-back transaction as "in doubt".
      */
     private static final Pattern MAY_COMMIT =
             Pattern.compile("(?i)(?:^|[;/\\r\\n])[ \\t\\f]*+(?:commit|end|prepare|rollback|abort)\\b");
@@ -57,12 +58,12 @@ final class JdbcCalls implements InvocationHandler {
     private final Session session;
     private final Object target;
 
-    /** The handler and the proxy of the object that has created this one; null for the connection. */
+    /** The handler of the JDBC object that created this one. It is null for the connection. */
     private final @Nullable JdbcCalls parent;
 
     private final Object proxy;
 
-    /** The SQL of a prepared statement, or an entry of a batch that may commit. */
+    /** The SQL to check against {@link #MAY_COMMIT}: the text of a prepared statement, or a matching batch entry. */
     private String sql;
 
     private JdbcCalls(Session session, Object target, @Nullable JdbcCalls parent, String sql, Class<?>... types) {
@@ -161,7 +162,8 @@ final class JdbcCalls implements InvocationHandler {
                 }
                 return null;
             }
-            // An application that skips the commit on a closed connection would not learn of its lost transaction.
+            // The connection appears open until the loss of its transaction has been reported. Otherwise an application
+            // that skips the commit on a closed connection would never see the error.
             case "isClosed" -> {
                 return session.isClosed() && !hasUnreportedTransaction();
             }
@@ -235,7 +237,7 @@ final class JdbcCalls implements InvocationHandler {
         boolean wasClosed = session.isClosed();
         try {
             if (statement && !wasClosed) {
-                // The application may have changed it on the driver's own connection.
+                // Reread autocommit, because the application may have changed it on the unwrapped connection.
                 session.autoCommit = session.connection.getAutoCommit();
             }
             if (statement && target instanceof Statement running) {
@@ -264,7 +266,10 @@ final class JdbcCalls implements InvocationHandler {
         }
     }
 
-    /** A result set is wrapped only if it can use the session again, so that reading the usual ones costs nothing. */
+    /**
+     * Wraps the JDBC object that a call has returned in a proxy. A result set is wrapped only if it can contact the
+     * server again, so that reading an ordinary result set has no overhead.
+     */
     private @Nullable Object wrap(Method method, Object @Nullable [] arguments, @Nullable Object result)
             throws SQLException {
         Class<?> type = method.getReturnType();
@@ -283,9 +288,9 @@ final class JdbcCalls implements InvocationHandler {
     }
 
     /**
-     * Returns whether a call succeeds although the session has ended. An error in the clean-up after a transaction
-     * would hide that transaction's outcome. clearWarnings fails once the end is reported, so that a pool discards the
-     * connection.
+     * Returns whether a call should succeed although the session has ended. This applies to the clean-up calls after a
+     * transaction, where an error would hide the transaction's outcome. However, clearWarnings fails once the
+     * application has been told that the session has ended, so that a pool discards the connection.
      */
     private boolean needsNoSession(Method method, TransactionState before) {
         boolean idle = before == TransactionState.IDLE;
@@ -320,7 +325,10 @@ final class JdbcCalls implements InvocationHandler {
         return commits && before == TransactionState.OPEN && !session.connection.hintReadOnly();
     }
 
-    /** Leaves the driver's error as it is if the server is still there, as after pg_terminate_backend. */
+    /**
+     * Returns the exception that tells the application what became of its transaction when the session ended. If only
+     * the session was terminated, as by pg_terminate_backend, the driver's error is returned unchanged.
+     */
     private SQLException outcome(SQLException e, boolean wasClosed, boolean inDoubt) {
         Session.End end = session.end();
         boolean again = session.reported && wasClosed;

@@ -47,7 +47,7 @@ record JdbcUrl(Agents agents, Route route, Duration maxWait) {
         }
     }
 
-    /** A parameter in the URL overrides a property, as with the PostgreSQL driver. */
+    /** Parses the URL. A parameter in it overrides a property of the same name, as with the PostgreSQL driver. */
     static JdbcUrl parse(String url, Properties properties) throws SQLException {
         Matcher parts = FORM.matcher(url);
         if (!parts.matches()) {

@@ -13,8 +13,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * A data source that connects to the primary, or to the standbys, of a cluster. It is the counterpart of {@link Driver}
- * for an application that has a {@link Cluster}. It is not a pool; use it below one, and {@link SwitchoverGate} above.
- * Thread-safe.
+ * for an application that has a {@link Cluster}. It is not a pool: give it to a pool, and wrap that pool in a
+ * {@link SwitchoverGate}. Thread-safe.
  *
  * <pre>{@code
  * Cluster cluster = Cluster.connect("http://db1:8008", "http://db2:8008", "http://db3:8008");
@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * DataSource writes = new SwitchoverGate(pool);
  * }</pre>
  *
- * <p>A connection never changes its session. If that ends, the connection reports it once, and is then closed:
+ * <p>A connection never reconnects. If its database session ends, it throws one of these SQLSTATEs and is then closed:
  *
  * <ul>
  *   <li>{@code 40001}: the server was lost, and nothing was committed. Repeat the transaction on a new connection.
@@ -197,7 +197,8 @@ public final class RegentDataSource implements DataSource, AutoCloseable {
         }
 
         /**
-         * Connects to the primary while no standby qualifies. A pool replaces such connections once one does.
+         * Connects to the primary while no suitable standby is available. Once a standby is available, a pool replaces
+         * these connections.
          *
          * @throws IllegalStateException if this is a builder for the primary
          */

@@ -15,7 +15,7 @@ import java.util.Set;
  *
  * @param members empty if the agent cannot reach the DCS
  * @param unbalanced the addresses of the members with the tag {@code noloadbalance}
- * @param pause by how much an upgrade may extend the drain
+ * @param pause how much longer than {@code drainTimeout} the drain may last during a major upgrade
  * @param pushed whether the report came from an event stream, which also announces drains
  */
 record Report(
@@ -28,21 +28,21 @@ record Report(
 
     static final Report NONE = new Report(List.of(), Set.of(), false, Duration.ZERO, Duration.ZERO, false);
 
-    /** Each member costs a thread. */
+    /** The maximum number of members in a report. It is limited because the client starts threads for each member. */
     private static final int MEMBERS_MAX = 200;
 
     private static final String HOST = "\\w[\\w.-]{0,254}|\\[?[\\p{XDigit}.:]{2,45}(%[\\w.-]{1,20})?]?";
 
     /**
-     * Parses the response to {@code GET /cluster}, or an event of {@code GET /regent/topology}. Whoever answers at the
-     * agent's address wrote it, so a member with an invalid address is left out.
+     * Parses the response to {@code GET /cluster}, or an event of {@code GET /regent/topology}. The JSON is untrusted
+     * input, so a member with an invalid address is left out.
      *
      * @param tlsOnly whether to use HTTPS for a member that reports an HTTP URL
      */
     static Report parse(String json, boolean pushed, boolean tlsOnly) throws IOException {
         Map<?, ?> cluster = Json.object(json);
         if (!(cluster.get("members") instanceof List<?> entries) || entries.size() > MEMBERS_MAX) {
-            throw new IOException("the response has no list of up to " + MEMBERS_MAX + " members");
+            throw new IOException("the response has no member list, or more than " + MEMBERS_MAX + " members");
         }
         List<Member> members = new ArrayList<>();
         Set<String> unbalanced = new HashSet<>();

@@ -58,7 +58,10 @@ final class Router {
 
     private volatile boolean closed;
 
-    /** Not a monitor: before Java 24, virtual threads that wait on one keep all other virtual threads from running. */
+    /**
+     * Used instead of {@code synchronized}. Before Java 24, a virtual thread that waits in a synchronized block pins
+     * its carrier thread, which can keep all other virtual threads from running.
+     */
     private final Lock lock = new ReentrantLock();
 
     private final Condition changed = lock.newCondition();
@@ -71,7 +74,10 @@ final class Router {
     private long lastTimeline;
     private int waiters;
 
-    /** @param everySecond runs at least that often, without any lock, once the router has been used */
+    /**
+     * @param everySecond a callback that runs at least once per second after the router's first use. No lock is held
+     *     while it runs
+     */
     Router(Cluster cluster, Route route, Runnable everySecond) {
         this.cluster = cluster;
         this.connector = new Connector(route.database(), route.driver());
@@ -124,8 +130,8 @@ final class Router {
     }
 
     /**
-     * Returns whether the session must be aborted, even within a transaction. After a reset of the server's machine,
-     * nothing else closes its socket.
+     * Returns whether the session must be aborted, even within a transaction. This includes a session whose server has
+     * restarted, because a machine that is reset does not close its TCP connections.
      */
     boolean isLost(Session session) {
         Probe probe = servers.probes().get(session.address);
@@ -139,7 +145,10 @@ final class Router {
         return servers.isDown(address);
     }
 
-    /** Returns whether the server of a session that has just ended is still there. One that refuses the login is. */
+    /**
+     * Returns whether the server of a session that has just ended is still running, in the same role and without a
+     * restart. A server that rejects authentication counts as running.
+     */
     boolean hasSurvived(Session session) {
         try (Connector.Link link = connector.open(session.address, true);
                 ResultSet row = link.connection().execSQLQuery(PROBE)) {
@@ -163,7 +172,10 @@ final class Router {
         }
     }
 
-    /** While a gate has lent connections, their threads may need more, so the pool may still open some. */
+    /**
+     * Returns whether a new connection to the primary must wait for the end of a drain. It need not wait while any
+     * connection is borrowed through {@link SwitchoverGate}, because the borrower may need a second one to finish.
+     */
     private boolean mustWaitForDrain() {
         return cluster.topology().draining()
                 && servers.primary().filter(targets::contains).isPresent()
@@ -182,7 +194,8 @@ final class Router {
     /**
      * Blocks until no drain is in progress and a server is available, and returns its address.
      *
-     * @param failure the error of the caller's previous attempt, which is repeated only after a pause
+     * @param failure the error of the caller's previous attempt, or null. After an error, this method pauses before it
+     *     returns an address
      */
     private String await(long deadline, @Nullable SQLException failure) throws SQLException {
         lock.lock();
@@ -206,7 +219,8 @@ final class Router {
         try {
             while (!closed) {
                 long now = System.nanoTime();
-                // Without the agents' first answers, a wrong URL would go unnoticed if it also names the servers.
+                // Wait for the first contact with the agents, even if the URL also lists PostgreSQL servers. Otherwise
+                // wrong settings for the agents would go unnoticed.
                 boolean ready = cluster.requireUsable() && !targets.isEmpty() && !mustWaitForDrain();
                 if (now - deadline > 0 && (failure != null || !ready)) {
                     throw timeout(failure);
@@ -314,7 +328,8 @@ final class Router {
         targets = switch (route.target()) {
             case PRIMARY -> primary.stream().toList();
             case SECONDARY -> standbys;
-            // A standby's lag is unknown until its first probe after that of the primary.
+            // Do not fall back to the primary while a standby's lag is unknown. The lag is known once the primary and
+            // then the standby have been probed.
             case PREFER_SECONDARY ->
                 !standbys.isEmpty() || servers.awaitsLag(route.maxLagBytes())
                         ? standbys

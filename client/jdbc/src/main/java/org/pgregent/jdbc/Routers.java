@@ -33,7 +33,7 @@ final class Routers {
     private final Lock lock = new ReentrantLock();
     private boolean closed;
 
-    /** @param ownsCluster whether the cluster, and this object, are closed with the last router */
+    /** @param ownsCluster if true, closing the last router also closes {@code cluster} and this object */
     Routers(Cluster cluster, boolean ownsCluster) {
         this.cluster = cluster;
         this.ownsCluster = ownsCluster;

@@ -99,7 +99,10 @@ record Servers(Topology topology, Map<String, Probe> probes, long oldestTimeline
         return !probes.containsKey(address) || isDown(address);
     }
 
-    /** A server that rejects a new connection, after a change of the password for example, is not down. */
+    /**
+     * Returns whether the last probe found the server down. A server that rejects the connection, for example because
+     * the password has changed, counts as running.
+     */
     boolean isDown(String address) {
         Probe probe = probes.get(address);
         return probe != null

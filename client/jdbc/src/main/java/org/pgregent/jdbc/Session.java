@@ -23,17 +23,20 @@ final class Session {
 
     private static final Logger LOG = System.getLogger(Session.class.getName());
 
-    /** After a statement, the application may still read its generated keys, for which the driver needs the session. */
+    /**
+     * How long background maintenance leaves a session alone after a statement. The application may still read the
+     * generated keys, for which the driver needs an open session.
+     */
     private static final long QUIET_NANOS = TimeUnit.MILLISECONDS.toNanos(100);
 
-    /** Why a session has ended, if not by an error of its own. */
+    /** The reason why this library or the application has closed a session. */
     enum End {
         CLOSED,
         DRAINED,
         LOST
     }
 
-    /** The time from {@link SwitchoverGate#getConnection} until the connection is returned to its pool. */
+    /** One use of a pooled connection, from {@link SwitchoverGate#getConnection} until it is returned to the pool. */
     static final class Loan {
         private final Thread thread = Thread.currentThread();
         private final long startNanos = System.nanoTime();
@@ -60,10 +63,13 @@ final class Session {
     /** When the running statement times out or was canceled, by {@link System#nanoTime}. */
     volatile @Nullable Long statementDeadline;
 
-    /** The driver does not report this once the session is closed. */
+    /** A copy of the autocommit setting, because the driver does not report it once the session is closed. */
     volatile boolean autoCommit = true;
 
-    /** A copy, because older drivers report the state only under a lock that a call to a frozen server holds. */
+    /**
+     * A copy of the driver's transaction state. Asking an older driver could block, because it takes a lock that is
+     * also held by any call that is waiting for a frozen server.
+     */
     private volatile TransactionState transaction = TransactionState.IDLE;
 
     private volatile @Nullable Long quietAt;
@@ -112,7 +118,10 @@ final class Session {
         return transaction != TransactionState.IDLE;
     }
 
-    /** Returns the state of the transaction. Only the holder of {@link #lock} asks the driver. */
+    /**
+     * Returns the state of the transaction. If this thread holds {@link #lock}, the state is read from the driver.
+     * Other threads get the last known state.
+     */
     TransactionState readTransactionState() {
         if (lock.isHeldByCurrentThread()) {
             transaction = connection.getTransactionState();
@@ -125,7 +134,7 @@ final class Session {
         quietAt = System.nanoTime() + QUIET_NANOS;
     }
 
-    /** Returns whether a pool is initializing the session, or resetting it after a loan. */
+    /** Returns whether a pool is initializing the session, or resetting it after the application has returned it. */
     boolean isBeingPrepared() {
         Loan current = loan.get();
         return current == null ? quietAt == null : current.returning;
@@ -156,12 +165,15 @@ final class Session {
         }
     }
 
-    /** A drain waits for a thread that has a connection, so that thread must not wait for the drain. */
+    /**
+     * Returns whether this thread must wait for the end of a drain. A thread that has already borrowed a connection
+     * must not wait, because the drain is waiting for that thread.
+     */
     private boolean mustWaitForDrain() {
         return isDraining() && !router.cluster.anySession(Session::isLentToCurrentThread);
     }
 
-    /** The pool may have lent the session again already. */
+    /** Records that the connection was returned. If the pool has already lent it again, the newer loan is kept. */
     void takeBack(Loan returned) {
         quietAt = System.nanoTime();
         loan.compareAndSet(returned, null);
@@ -181,8 +193,10 @@ final class Session {
     }
 
     /**
-     * While a gate has lent any connection, the idle ones stay open for its thread, and in case the drain fails. A
-     * borrower that has turned autocommit off is about to begin a transaction.
+     * Returns whether the session must be closed now for a drain. A session in the pool stays open while any other is
+     * borrowed, because the borrower may need it, or the drain may fail. A borrowed session without a transaction is
+     * closed after half the drain's timeout. With autocommit off, it normally stays open, because a transaction is
+     * about to begin.
      */
     private boolean mustDrain() {
         if (!isDraining() || inTransaction() || isClosed()) {
@@ -254,14 +268,18 @@ final class Session {
         }
     }
 
-    /** A client that would not be notified of a drain must not make the leader wait. */
+    /**
+     * Returns whether the session should hold the advisory lock that makes the leader wait in a drain. It should only
+     * if it is on the primary, and an agent's event stream would notify this client of the drain.
+     */
     private boolean wantsDrainLock() {
         return !standby && router.cluster.topology().pushed();
     }
 
     private void updateDrainLock() throws SQLException {
         if (holdsDrainLock != wantsDrainLock()) {
-            // Any user can hold the lock exclusively, which must not keep others from connecting.
+            // Only try the lock, without waiting. Any database user could hold it exclusively, and would otherwise
+            // block all new connections.
             String function = holdsDrainLock ? "pg_advisory_unlock_shared" : "pg_try_advisory_lock_shared";
             try (ResultSet row = connection.execSQLQuery("select pg_catalog." + function + "(" + DRAIN_LOCK + ")")) {
                 holdsDrainLock = !holdsDrainLock && row.next() && row.getBoolean(1);

@@ -4,7 +4,10 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 
-/** Reads the PostgreSQL driver's parameters for TLS. That driver takes a value such as {@code ssl=on} for false. */
+/**
+ * Validates and reads the PostgreSQL driver's TLS parameters. The driver itself would silently treat an unknown value,
+ * such as {@code ssl=on}, as false.
+ */
 final class SslParameters {
 
     private static final Map<String, List<String>> VALUES = Map.of(
@@ -20,13 +23,16 @@ final class SslParameters {
         List<String> known = VALUES.get(name);
         boolean bareSsl = name.equals("ssl") && value.isEmpty();
         if (known != null && !bareSsl && !known.contains(value.toLowerCase(Locale.ROOT))) {
-            // After a wrong separator, the value contains the next parameters, which may include the password.
+            // Shorten the value. If the URL has a mistyped separator, the value includes the following parameters,
+            // possibly with the password.
             String shown = value.replaceFirst("(?s)=.*", "=...");
             throw new IllegalArgumentException("%s is '%s', but must be one of %s".formatted(name, shown, known));
         }
     }
 
-    /** Returns whether checked parameters ask for the verification of the servers' certificates. */
+    /**
+     * Returns whether the parameters require verifying the servers' certificates. Call {@link #check} on them first.
+     */
     static boolean verify(Map<String, String> parameters) {
         boolean ssl = !parameters.getOrDefault("ssl", "false").equalsIgnoreCase("false");
         String mode = parameters.getOrDefault("sslmode", "").toLowerCase(Locale.ROOT);

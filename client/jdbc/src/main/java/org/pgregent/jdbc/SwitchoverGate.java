@@ -13,8 +13,9 @@ import java.util.concurrent.TimeUnit;
 import javax.sql.DataSource;
 
 /**
- * A data source above a connection pool, which makes a switchover wait for the application and the application for the
- * switchover. The pool must get its connections from {@link Driver} or {@link RegentDataSource}. Thread-safe.
+ * A data source that wraps a connection pool. A switchover waits until the borrowed connections are returned, and new
+ * requests for a connection wait until the switchover is over. The pool must get its connections from {@link Driver} or
+ * {@link RegentDataSource}. Thread-safe.
  *
  * <pre>{@code
  * HikariDataSource pool = new HikariDataSource();
@@ -32,7 +33,7 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
     private static final long DEFAULT_WAIT_MILLIS = 60_000;
     private static final long POLL_MILLIS = 10;
 
-    /** A pool that returns the same closed connection this often does not notice that it is closed. */
+    /** How many times the pool may hand out the same closed connection before borrowing fails with an error. */
     private static final int REPETITIONS_MAX = 100;
 
     private interface Source {
@@ -85,7 +86,7 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
                 }
                 if (session.isClosed() && closed.merge(session, 1, Integer::sum) > REPETITIONS_MAX) {
                     throw new SQLException(
-                            "the pool keeps a connection that is closed;"
+                            "the pool keeps handing out a connection that is closed;"
                                     + " make it validate connections when they are borrowed",
                             "08003");
                 }
@@ -117,14 +118,17 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
             return pooled.unwrap(Session.class);
         } catch (SQLException e) {
             throw new SQLException(
-                    "the pool below SwitchoverGate does not use pgregent's driver;"
+                    "the pool wrapped by SwitchoverGate does not use pgregent's driver;"
                             + " give it a URL that begins with jdbc:pgregent://",
                     "08001",
                     e);
         }
     }
 
-    /** Every pool discards a connection on which a call has failed with SQLSTATE 08003, or that says it is closed. */
+    /**
+     * Makes the pool discard the connection if its session is closed. It does so with a call that fails with SQLSTATE
+     * 08003, which pools recognize as a broken connection.
+     */
     private static void announceIfClosed(Connection pooled, Session session) {
         if (session.isClosed()) {
             session.reported = true;
@@ -144,7 +148,10 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
         }
     }
 
-    /** A thread with a closed session asks the pool again at once: if no session is left, the driver waits. */
+    /**
+     * Waits for the end of the drain. If the session is closed, it returns at once, and the caller asks the pool again.
+     * When the pool has to open a new connection, the driver does the waiting.
+     */
     private void awaitEndOfDrain(Session session, long start) throws SQLException, InterruptedException {
         while (!isOver(start)) {
             if (session.isClosed() || !session.isDraining()) {
@@ -159,7 +166,10 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
                 "08001");
     }
 
-    /** A pool's login timeout is no use here: it is that of DriverManager, which all pools of the process overwrite. */
+    /**
+     * Returns whether the pool's connection timeout has passed since {@code start}. getLoginTimeout() is not used,
+     * because it returns the global value of DriverManager, which any pool in the process can overwrite.
+     */
     private boolean isOver(long start) {
         long millis;
         try {
@@ -174,7 +184,8 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
         InvocationHandler calls = (proxy, method, arguments) -> switch (method.getName()) {
             case "equals" -> proxy == arguments[0];
             case "rollback" -> {
-                // A pool that has discarded the connection refuses this call, and that error would hide the first one.
+                // Skip the rollback if the end of the session has been reported. The pool may have discarded the
+                // connection and would then throw an error that hides the original one.
                 yield session.reported && arguments == null ? null : JdbcCalls.forward(pooled, method, arguments);
             }
             case "close", "abort" -> {
@@ -182,7 +193,8 @@ public final class SwitchoverGate implements DataSource, AutoCloseable {
                 try {
                     yield JdbcCalls.forward(pooled, method, arguments);
                 } catch (SQLException e) {
-                    // The pool cannot reset a session that has ended. That must not look like a failed transaction.
+                    // The pool fails to reset a session that has ended. Ignore that error, because the application
+                    // could mistake it for a failed transaction.
                     if (!session.isClosed()) {
                         throw e;
                     }

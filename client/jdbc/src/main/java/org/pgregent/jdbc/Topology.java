@@ -90,7 +90,10 @@ record Topology(Map<URI, Report> reports, Report view, String lastLeader, Option
         return drainStart.isPresent() && draining(System.nanoTime());
     }
 
-    /** Returns whether half the drain's timeout has passed since it began, and since the given time. */
+    /**
+     * Returns whether a drain has been running for more than half its timeout. The time counts from the start of the
+     * drain or from {@code since}, whichever is later.
+     */
     boolean hasDrainedForHalfItsTime(long since, long now) {
         long timeout = reports.values().stream()
                 .filter(Report::draining)

@@ -14,8 +14,8 @@ import org.springframework.core.env.EnumerablePropertySource;
 import org.springframework.core.env.MapPropertySource;
 
 /**
- * Makes a {@code jdbc:pgregent:} URL work. It uses no class of Spring Boot itself, so one jar serves its versions 3 and
- * 4.
+ * Configures Spring Boot for {@code jdbc:pgregent:} URLs. This class depends on no class of Spring Boot itself, so the
+ * same jar works with Spring Boot 3 and 4.
  */
 @Configuration(proxyBeanMethods = false)
 public final class PgRegentAutoConfiguration {
@@ -23,11 +23,12 @@ public final class PgRegentAutoConfiguration {
     /** Called by Spring. */
     public PgRegentAutoConfiguration() {}
 
-    /** Spring Boot derives the driver only from the URLs that it knows. */
+    /** Sets driver-class-name for each pgregent URL, because Spring Boot cannot derive the driver from such a URL. */
     @Bean
     static BeanFactoryPostProcessor pgregentDriverName(ConfigurableEnvironment environment) {
         Map<String, Object> names = new HashMap<>();
-        // These three are also found under the names of environment variables.
+        // Always check the standard prefixes. The search below would miss a URL that is set by an environment variable,
+        // such as SPRING_DATASOURCE_URL.
         Set<String> prefixes = new HashSet<>(Set.of("spring.datasource", "spring.flyway", "spring.liquibase"));
         environment.getPropertySources().stream()
                 .filter(EnumerablePropertySource.class::isInstance)

@@ -23,7 +23,7 @@ final class PoolGates implements BeanPostProcessor, Ordered {
         return setting instanceof RegentDataSource;
     }
 
-    /** The gate must see the pool itself, before a tracing library wraps it. */
+    /** Runs this post-processor first, so that it sees the pool before a tracing library wraps it. */
     @Override
     public int getOrder() {
         return HIGHEST_PRECEDENCE;
@@ -49,7 +49,10 @@ final class PoolGates implements BeanPostProcessor, Ordered {
         return ours ? gated(pool) : bean;
     }
 
-    /** The bean keeps its class, because applications and metrics ask for a HikariDataSource, for example. */
+    /**
+     * Routes the pool's getConnection calls through a gate. Unless the pool's class is final, the result is a proxy of
+     * that class, because applications and metrics look the bean up by a type such as HikariDataSource.
+     */
     private static Object gated(DataSource pool) {
         SwitchoverGate gate = new SwitchoverGate(pool);
         if (Modifier.isFinal(pool.getClass().getModifiers())) {

@@ -65,8 +65,8 @@ public final class SchemaCheck {
     }
 
     /**
-     * Reports an unsupported synchronous_cross_site. At startup it is a hint: an existing cluster ignores
-     * bootstrap.dcs.
+     * Returns an error if bootstrap.dcs has an unsupported value of synchronous_cross_site. At startup, the same
+     * problem is reported only as a hint, because an existing cluster ignores bootstrap.dcs.
      */
     public static Optional<Problem> crossSite(Document document) {
         DynamicConfig bootstrap = new DynamicConfig(new DynamicConfig(document.values()).section("bootstrap"));

@@ -42,7 +42,10 @@ public final class ConfigSource {
         return read(source, present, environment);
     }
 
-    /** Like {@link #read} for a file that the caller has found to be missing. It is not read even if it exists now. */
+    /**
+     * Reads the configuration like {@link #read}, but treats the file as missing, even if it has been created since the
+     * caller checked.
+     */
     public static Document readWithout(Path missing, Map<String, String> environment) throws ConfigException {
         return read(Optional.of(missing), Optional.empty(), environment);
     }

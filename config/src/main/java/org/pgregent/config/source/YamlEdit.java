@@ -29,7 +29,7 @@ public final class YamlEdit {
         return text.substring(0, start) + Json.spaced(value) + text.substring(end);
     }
 
-    /** Of several equal keys, the last one counts. */
+    /** Returns the value of a key in a YAML mapping. If the key occurs more than once, the last value is returned. */
     private static Optional<Node> child(Node parent, String key) {
         if (!(parent instanceof MappingNode mapping)) {
             return Optional.empty();

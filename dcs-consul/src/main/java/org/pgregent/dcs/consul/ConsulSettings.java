@@ -57,12 +57,13 @@ record ConsulSettings(
         if (address.getScheme().equals("http")
                 && Stream.of("cacert", "cert").anyMatch(key -> in.value(key).isPresent())) {
             LOG.warn(
-                    "{}.cacert and .cert have no effect, and the token is sent in clear text: use the scheme https",
+                    "{}.cacert and .cert have no effect with the scheme http,"
+                            + " and the token is sent in clear text: use the scheme https",
                     section);
         }
         Optional<String> token = secret(in, "token").map(String::strip);
         if (token.filter(text -> !text.matches("\\p{Print}+")).isPresent()) {
-            // The HTTP client would quote the token in its exception.
+            // Reject the token here, because the HTTP client would reveal it in the message of its exception.
             in.problem("token", "has a character that is not allowed in an HTTP header", "copy the token again");
         }
         return in.check(new ConsulSettings(

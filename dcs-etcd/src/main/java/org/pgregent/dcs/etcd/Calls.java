@@ -113,7 +113,10 @@ final class Calls {
             }
         }
 
-        /** Asks a new connection for its cluster ID first, because another cluster would report the lease as gone. */
+        /**
+         * Checks that a new connection leads to the expected etcd cluster. A server of another cluster would wrongly
+         * report that this node's lease has expired.
+         */
         private void identify(Connection connection, long connectNanos) throws AttemptFailedException, DcsException {
             int servers = endpoints.all(deadline).size();
             if (servers == 1 || connection.isIdentified()) {
@@ -132,7 +135,8 @@ final class Calls {
                         .isEmpty()) {
                     throw new AttemptFailedException(failure.status(), failure, false);
                 }
-                // The request itself shows whether this user may do anything.
+                // etcd has rejected the query, so the cluster ID stays unknown. If the credentials are wrong, the
+                // caller's actual request will report that.
                 id = 0;
             }
             if (!identity.admits(connection.server(), id, servers, System.nanoTime())) {

@@ -11,7 +11,10 @@ final class ClusterIdentity {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClusterIdentity.class);
 
-    /** A shorter silence may be a network partition, in which the other members keep using the cluster. */
+    /**
+     * How long the etcd cluster must be unreachable before it counts as gone. A shorter outage may be a network
+     * partition, during which the other members keep using that cluster.
+     */
     private static final Duration GONE_AFTER = Duration.ofMinutes(2);
 
     private final Map<Endpoint, Long> reported = new HashMap<>();
@@ -24,9 +27,9 @@ final class ClusterIdentity {
     }
 
     /**
-     * Whether a server with this cluster ID may be used. Zero stands for an unknown ID. The cluster counts as rebuilt
-     * if a server that belonged to it has a new ID, if most servers have that ID, or if it has been silent for two
-     * minutes.
+     * Returns whether a server that reports this cluster ID may be used. An unknown ID, given as zero, is accepted. A
+     * different ID than the current one is accepted only if etcd seems to have been rebuilt: this server had the
+     * current ID before, or most servers report the new ID, or the current cluster has not answered for two minutes.
      */
     synchronized boolean admits(Endpoint server, long id, int servers, long nanos) {
         if (id == 0) {

@@ -43,7 +43,10 @@ final class DirectResolver extends NameResolverProvider {
         return true;
     }
 
-    /** The provider with the highest priority would become the default for the application's own channels. */
+    /**
+     * Returns the lowest priority, so that this resolver does not become the default for the application's own gRPC
+     * channels.
+     */
     @Override
     protected int priority() {
         return 0;

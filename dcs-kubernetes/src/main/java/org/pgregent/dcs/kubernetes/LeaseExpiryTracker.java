@@ -18,7 +18,10 @@ final class LeaseExpiryTracker {
     private record Sighting(String key, Stamp.Term term) {}
 
     private final Map<Sighting, Long> expiryNanos = new LinkedHashMap<>(16, 0.75f, true);
-    /** The pod's UID is part of the entry, because any pod can write the ID of another's container into its status. */
+    /**
+     * The containers that are known to be dead. Each entry includes the UID of the reporting pod, because a pod could
+     * falsely list another pod's container as dead in its own status.
+     */
     private final Set<List<String>> deadContainers = new LinkedHashSet<>();
 
     /** Returns the local time at which a lease expires: one ttl after this process first saw the given renewal. */

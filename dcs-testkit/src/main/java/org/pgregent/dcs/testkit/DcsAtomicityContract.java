@@ -16,13 +16,16 @@ import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.WriteResult;
 import org.pgregent.dcs.testkit.DcsFixture.Ability;
 
-/** The contract tests that every change is one atomic step, and that its outcome is never misreported. */
+/** Contract tests which check that every change is atomic, and that its outcome is never misreported. */
 abstract class DcsAtomicityContract extends DcsLeaseContract {
 
     private static final String NEW_VALUE = "new";
     private static final Duration SILENCE = Duration.ofMillis(250);
 
-    /** One change for each operation and precondition that can have an effect. Each may cost a reconnection. */
+    /**
+     * The changes whose effect another client can observe. There is only one for each operation and precondition,
+     * because testing each may need a reconnection.
+     */
     private static final Set<KeyChange> VISIBLE = EnumSet.of(
             KeyChange.PUT_ABSENT_WITH_LEASE,
             KeyChange.PUT_AT,
@@ -35,8 +38,9 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
     private int usedNames;
 
     /**
-     * If the change comes first, the successor overwrites it. If it comes second, its precondition fails. The
-     * successor's key remains in both cases, unless the plug-in checks and acts in two steps.
+     * Races a conditional change against a write by another node, the successor. If the change comes first, the
+     * successor overwrites it. If the change comes second, its precondition fails. So the successor's value must
+     * remain, unless the plug-in wrongly checks and writes in two steps.
      */
     @Test
     void noConditionalChangeDestroysAConcurrentWrite() throws Exception {
@@ -44,7 +48,8 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
         Dcs next = connect("n2");
         for (KeyChange kind : KeyChange.values()) {
             if (kind.isConditional()) {
-                // The leases are not renewed, because a plug-in may give one up whose key was taken from it.
+                // Grant new leases for each kind of change, because a plug-in may give up a lease after another node
+                // has overwritten its key.
                 Lease formerLease = grant(former);
                 Lease nextLease = grant(next);
                 raceWithSuccessor(() -> new Change(kind, former, formerLease, "a"), next, nextLease);
@@ -79,7 +84,10 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
         }
     }
 
-    /** A frozen server is only the second choice, because it may never execute the request. */
+    /**
+     * Causes the timeout by dropping the server's answer, if the fixture can. Otherwise it freezes the server, which is
+     * a weaker test, because a frozen server may never execute the request.
+     */
     @Test
     void aChangeThatTimesOutIsNotReportedAsFailed() throws Exception {
         if (fixture.abilities().contains(Ability.LOSE_ANSWERS)) {
@@ -102,7 +110,7 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
         LossyNetwork network = new LossyNetwork();
         try (Dcs dcs = connectThrough(network, "n1")) {
             for (KeyChange kind : VISIBLE) {
-                // On a busy machine, a call can time out before it has sent its write.
+                // Retry with longer timeouts: on a busy machine, a call can time out before it has sent its write.
                 boolean lost = false;
                 for (Duration timeout = firstTimeout; !lost; timeout = timeout.multipliedBy(2)) {
                     Lease lease = grant(dcs);
@@ -130,7 +138,7 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
                 fixture.thaw();
             }
             awaitService(dcs);
-            // The server may answer a new request before it executes the old one.
+            // Wait for the timed-out write, which the server may execute after it has answered newer requests.
             Thread.sleep(SILENCE.toMillis());
             if (change.isVisibleTo(dcs)) {
                 change.assertNotReportedAsFailed(outcome);
@@ -190,7 +198,10 @@ abstract class DcsAtomicityContract extends DcsLeaseContract {
                     : dcs.put(key(name), bytes(NEW_VALUE), expect, attachTo, timeout));
         }
 
-        /** Returns false if the call has failed before the fault could strike. */
+        /**
+         * Sends the change, and checks how its outcome is reported. Returns true if the network has dropped the answer,
+         * and false if the call has failed before that.
+         */
         boolean sendDuring(LossyNetwork.Fault fault, Duration timeout) {
             Outcome outcome = send(timeout);
             if (fault.hasStruck()) {

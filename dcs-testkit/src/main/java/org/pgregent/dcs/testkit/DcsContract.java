@@ -378,7 +378,7 @@ public abstract class DcsContract extends DcsFaultContract {
         assertThat(hints.get()).isEqualTo(before);
     }
 
-    /** An application that embeds the agent must not be able to cost it its lease. */
+    /** The lease must survive even if an embedding application blocks the common pool or sets an HTTP proxy. */
     @Test
     @SuppressWarnings("try")
     void needsNeitherTheCommonPoolNorTheHttpProxyOfTheJvm() throws Exception {

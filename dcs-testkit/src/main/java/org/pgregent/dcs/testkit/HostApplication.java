@@ -53,7 +53,7 @@ public final class HostApplication implements AutoCloseable {
 
             @Override
             public void connectFailed(URI uri, SocketAddress proxy, IOException failure) {
-                // The caller gets the same exception.
+                // Nothing to do: the code that tried to connect receives this exception too.
             }
         });
         return new HostApplication(() -> ProxySelector.setDefault(before));

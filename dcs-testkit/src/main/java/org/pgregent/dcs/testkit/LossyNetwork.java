@@ -8,9 +8,9 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 /**
- * A network that delivers every request, but loses the answer to a write. It knows no protocol: before it passes on an
- * answer, it checks through another connection whether the write has taken effect. The reads with which a plug-in may
- * prepare a write therefore succeed. Thread-safe.
+ * A network that delivers every request, but loses the answer to a write. It works with any protocol: before it passes
+ * on an answer, it checks through another connection whether the write has taken effect. Answers are lost only from
+ * then on, so any reads that a plug-in makes before the write still succeed. Thread-safe.
  */
 public final class LossyNetwork {
 
@@ -46,7 +46,8 @@ public final class LossyNetwork {
                 struck.completeExceptionally(e);
                 return false;
             }
-            // Only one connection breaks, so that a plug-in that repeats the write gets its misleading answer.
+            // Break only the first connection. A plug-in that retries the write then gets an answer, which misleadingly
+            // says that the precondition has failed.
             boolean first = struck.complete(true);
             return first || loss == Loss.SILENCE;
         }
@@ -75,7 +76,10 @@ public final class LossyNetwork {
         return fault.map(Fault::applies).orElse(false);
     }
 
-    /** Silence holds an answer back until the caller has given up. Returns false to break the connection. */
+    /**
+     * Returns true to deliver an answer, or false to break the connection. During a fault of the kind SILENCE, it first
+     * blocks until the test closes the fault.
+     */
     private boolean awaitDelivery() {
         Optional<Fault> current = fault;
         if (current.isEmpty() || !current.get().applies()) {

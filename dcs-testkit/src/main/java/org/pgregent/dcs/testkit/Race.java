@@ -13,15 +13,15 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 
 /**
- * Repeatedly starts an operation together with a rival. Starting both at once would mostly give the same order. So the
- * rival starts earlier after the operation has won, and later after it has lost. The rounds then gather around the
- * moment at which the operation checks its precondition.
+ * Races an operation against a rival operation, for many rounds. If both started at once, the same one would nearly
+ * always win. So the rival starts earlier after each round that it has lost, and later after each that it has won. This
+ * moves the rival toward the moment at which the operation checks its precondition.
  */
 final class Race {
 
     private static final int ROUNDS_MIN = 16;
 
-    /** A fast DCS leaves smaller gaps, and gets as many rounds as fit into this time. */
+    /** The minimum duration of a race. A fast DCS thus gets more rounds, because its race window is harder to hit. */
     private static final Duration DURATION_MIN = Duration.ofMillis(200);
 
     /** A thread needs about this long to wake up. */

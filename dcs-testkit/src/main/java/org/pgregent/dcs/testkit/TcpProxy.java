@@ -115,7 +115,8 @@ public final class TcpProxy implements AutoCloseable {
     }
 
     /**
-     * A process that another thread is just starting has a copy of the closed listener until it executes its program.
+     * Binds a socket to the port to keep it reserved. The bind is retried, because a child process that is just being
+     * started inherits the old listening socket, and keeps it open until it calls exec.
      */
     private Socket reserve() throws IOException, InterruptedException {
         for (int attempt = 1; ; attempt++) {
@@ -149,7 +150,10 @@ public final class TcpProxy implements AutoCloseable {
         silent.addAll(links);
     }
 
-    /** Runs the check before any data from the server is delivered. It may block; false resets the connection. */
+    /**
+     * Sets a check that runs before any data from the server is delivered. The check may block. If it returns false,
+     * the connection is reset.
+     */
     void checkAnswers(BooleanSupplier check) {
         deliversAnswer = check;
     }

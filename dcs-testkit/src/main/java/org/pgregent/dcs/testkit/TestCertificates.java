@@ -48,7 +48,7 @@ public final class TestCertificates {
         return issue(2, name, subjectAltNames);
     }
 
-    /** Issues a certificate like {@link #issue(String, String...)}. With -1 {@code days}, it has already expired. */
+    /** Like {@link #issue(String, String...)}, but valid for {@code days} days. Pass -1 for an expired certificate. */
     public Issued issue(int days, String name, String... subjectAltNames) throws IOException {
         String file = name + "-" + ++serial;
         Files.writeString(

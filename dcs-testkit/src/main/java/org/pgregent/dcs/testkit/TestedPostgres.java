@@ -49,7 +49,10 @@ public final class TestedPostgres {
         }
     }
 
-    /** Returns PgBouncer or HAProxy: from the directory {@code pgregent.tools} if that is set, else from /usr/sbin. */
+    /**
+     * Returns the path of a program such as PgBouncer or HAProxy. The system property {@code pgregent.tools} names its
+     * directory; the default is /usr/sbin.
+     */
     public static Path tool(String name) {
         return Path.of(System.getProperty("pgregent.tools", "/usr/sbin"), name);
     }

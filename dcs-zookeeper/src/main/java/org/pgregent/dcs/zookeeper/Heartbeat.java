@@ -74,10 +74,10 @@ final class Heartbeat {
     }
 
     /**
-     * Waits until the ZooKeeper leader must know of a recent heartbeat; followers forward them within
-     * {@code forwardDelay}. The wait is over once heartbeats have been answered without a gap for that long. A slow
-     * server always causes gaps, so the wait is also over {@code forwardDelay} after a new heartbeat was answered.
-     * There is no wait on a new connection. Returns false at the deadline or when disconnected. See
+     * Waits until a recent heartbeat is certain to have reached the ZooKeeper leader. Followers forward heartbeats
+     * within {@code forwardDelay}, so the wait ends once heartbeats have been answered without a gap for that long. A
+     * slow server always causes gaps, so the wait also ends when {@code forwardDelay} has passed since the answer to a
+     * new heartbeat. A new connection needs no wait. Returns false at the deadline or when disconnected. See
      * {@link SessionLivenessProof}.
      */
     boolean awaitProvable(DcsDeadline deadline) throws DcsException {

@@ -57,9 +57,10 @@ final class OrderedHosts implements HostProvider {
     }
 
     /**
-     * Returns the next server. After the first attempt, it waits for one that has a quorum, for as long as an attempt
-     * may take. After each round of failed attempts it sleeps first, to avoid flooding the servers. The first rounds
-     * after a lost connection are exempt, because the lease is running out.
+     * Returns the next server to connect to. Except on the first call, it waits for a server that is part of a quorum,
+     * at most for the timeout of one connection attempt. After each round in which all attempts have failed, it sleeps
+     * to avoid flooding the servers. It does not sleep in the first rounds after a lost connection, because the lease
+     * is running out.
      */
     @Override
     public InetSocketAddress next(long spinDelayMs) {
@@ -85,7 +86,7 @@ final class OrderedHosts implements HostProvider {
         return address;
     }
 
-    /** Returns when the latest attempt began in which a server accepted the session. Any thread may call this. */
+    /** Returns the start time of the latest successful connection attempt. Any thread may call this. */
     OptionalLong acceptedAttemptNanos() {
         return acceptedAttemptNanos;
     }

@@ -5,9 +5,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * ZooKeeper's client sleeps for up to a second between choosing a server and connecting to it, to spread the load of
- * thousands of clients. A primary's lease runs out meanwhile, and {@link OrderedHosts} limits the attempts anyway.
- * There is no setting for this delay, but the client omits it before its first connection.
+ * Disables the delay of up to a second with which ZooKeeper's client reconnects. The delay is meant to spread the load
+ * of thousands of clients, but it uses up the primary's lease, and {@link OrderedHosts} limits the attempts anyway.
+ * There is no setting for it, so this class makes the client treat the attempt as its first, which has no delay.
  */
 final class ReconnectDelay {
 

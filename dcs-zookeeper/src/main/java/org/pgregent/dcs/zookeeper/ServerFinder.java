@@ -25,10 +25,13 @@ final class ServerFinder {
 
     private static final Logger LOG = LoggerFactory.getLogger(ServerFinder.class);
 
-    /** Each server is first asked this long after the one before it, so that the order decides among healthy ones. */
+    /** The delay between starting to probe one server and the next, so that the first healthy one in the list wins. */
     private static final Duration HEAD_START = Duration.ofMillis(100);
 
-    /** A probe can cost a TLS handshake, and the servers need their processors for the election. */
+    /**
+     * The pause between two probes of a server. Each probe can cost a TLS handshake, so more frequent probes would take
+     * CPU time from ZooKeeper's leader election.
+     */
     private static final Duration PROBE_INTERVAL = Duration.ofMillis(250);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(10);
@@ -37,7 +40,10 @@ final class ServerFinder {
     private final Map<HostPort, BooleanSupplier> embedded;
     private final Map<HostPort, InetSocketAddress> addresses = new ConcurrentHashMap<>();
 
-    /** {@code embedded} tells without a connection whether the server in this JVM, if there is one, accepts clients. */
+    /**
+     * @param embedded maps the address of the server in this JVM, if there is one, to a check of whether it accepts
+     *     clients. That server is not probed over the network
+     */
     ServerFinder(Optional<ZooKeeperTls> tls, Map<HostPort, BooleanSupplier> embedded) {
         this.tls = tls;
         this.embedded = Map.copyOf(embedded);
@@ -49,8 +55,9 @@ final class ServerFinder {
     }
 
     /**
-     * Blocks until one of the servers is part of a quorum, and returns it. If none is within the limit, or if the
-     * search is canceled, the result is the first server that was not silent, or else the first server.
+     * Blocks until one of the servers is part of a quorum, and returns it. If the time limit passes or the search is
+     * canceled, it returns the first server that has answered or failed without a timeout. If there is none, it returns
+     * the first server in the list.
      */
     HostPort find(List<HostPort> servers, Duration limit, BooleanSupplier canceled) throws InterruptedException {
         Search search = new Search(limit);
@@ -123,7 +130,7 @@ final class ServerFinder {
             } catch (SocketTimeoutException e) {
                 LOG.debug("ZooKeeper server {} did not answer within {} ms", server, timeoutMs);
             } catch (IOException e) {
-                // An attempt to connect would fail just as quickly, so it would do no harm.
+                // A server that fails at once counts as responsive, because trying to connect to it wastes no time.
                 responsive.add(server);
                 LOG.debug("Could not query ZooKeeper server {}: {}", server, e.toString());
             }

@@ -75,7 +75,8 @@ final class ServerProbe implements Supplier<Finding> {
         String message = String.valueOf(e.getMessage());
         String lowerCase = message.toLowerCase(Locale.ROOT);
         if (CertificateDates.isExpiry(e)) {
-            // An agent that keeps running can report the cause, and continues by itself after the renewal.
+            // Treat the error as temporary, so that the agent keeps running. It can then report the cause, and
+            // reconnects once the certificate has been renewed.
             return temporary("the certificate of " + server + " has expired: renew it");
         }
         if (lowerCase.contains("no subject alternative") || lowerCase.contains("no name matching")) {

@@ -36,7 +36,7 @@ public enum ServerStatus {
         return of(server, tls, timeout, certificate -> {});
     }
 
-    /** Also reports the certificate that the server has presented. */
+    /** Queries the status of the server, and passes its TLS certificate, if any, to {@code presented}. */
     static ServerStatus of(
             HostPort server, Optional<ZooKeeperTls> tls, Duration timeout, Consumer<X509Certificate> presented) {
         try (Socket socket = connected(server, server.resolve(), tls, Math.toIntExact(timeout.toMillis()))) {

@@ -171,7 +171,7 @@ final class Session {
         return connectedSinceNanos;
     }
 
-    /** Returns when the latest successful attempt to connect began. */
+    /** Returns the start time of the latest successful connection attempt. */
     OptionalLong acceptedAttemptNanos() {
         return connection.acceptedAttemptNanos();
     }

@@ -67,8 +67,9 @@ final class SessionLivenessProof {
     }
 
     /**
-     * Returns whether a connection is so new that a renewal needs no heartbeats. A server accepts a session only after
-     * the ZooKeeper leader has reset its timer, so that happened after the attempt to connect began.
+     * Returns whether the connection is so new that a lease renewal need not wait for heartbeats. A server accepts a
+     * connection only after the ZooKeeper leader has restarted the session's timeout. So that timeout began no earlier
+     * than the connection attempt.
      */
     boolean isProvedByConnecting(OptionalLong acceptedAttemptNanos, long nowNanos) {
         return acceptedAttemptNanos.isPresent()

@@ -140,8 +140,8 @@ public final class ZooKeeperDcs implements Dcs {
                     throw sessionTooShort(negotiatedTtl, ttl);
                 }
                 session.heartbeat().recordRenewal();
-                // Connecting has touched the session, so a new connection needs only the write, which
-                // LeaseAwareDatabase relies on.
+                // Connecting restarts the session's timeout, so a new connection need not wait for heartbeats. It must
+                // still write, because LeaseAwareDatabase sees only renewals that are in the transaction log.
                 if (session.connectedSinceNanos() - before < 0) {
                     confirm(session, deadline);
                 } else {
@@ -284,7 +284,10 @@ public final class ZooKeeperDcs implements Dcs {
         embedded.ifPresent(InProcessServer::close);
     }
 
-    /** Runs an operation in the session of a lease. Returns empty once a new client has confirmed its expiry. */
+    /**
+     * Runs an operation in the ZooKeeper session of a lease. Returns empty if the session has expired. An expiry counts
+     * only after a new ZooKeeper client has confirmed it.
+     */
     private <T> Optional<T> inSessionOf(Lease lease, Work<T> work) throws DcsException {
         for (Optional<Session> session = sessions.of(lease); session.isPresent(); session = sessions.of(lease)) {
             try {

@@ -166,7 +166,8 @@ final class ActionExecutor {
                             Optional.empty(),
                             c.budget().nextTimeout()));
         } else if (action instanceof Action.ForgetFormerCluster forget) {
-            // Register at once, or a standby with the old data would do so, and be elected without the /sync key.
+            // Write this node's system identifier to /initialize at once. Otherwise a standby with the old data could
+            // write its own, and be elected while there is no /sync key.
             return forgetFormerCluster(c) && claimInitialize(forget.systemId().value(), c);
         } else if (action instanceof Action.WithdrawInitialize withdraw) {
             return written(

@@ -92,7 +92,7 @@ public final class Agent implements AutoCloseable {
     private boolean lastSeenWritable;
     private Duration retryDelay = INITIAL_RETRY_DELAY;
 
-    /** The read that the next cycle reuses; see {@link Decision#keepsRead}. */
+    /** The cluster state from the DCS that the next HA cycle reuses; see {@link Decision#keepsRead}. */
     private Optional<ClusterView> clusterAtPeerQuery = Optional.empty();
 
     public Agent(LocalNode local, Ports ports) {
@@ -157,7 +157,10 @@ public final class Agent implements AutoCloseable {
         ports.postgres().onStall(ports.waker());
     }
 
-    /** A cluster that began as a standby cluster may have been promoted since, with its bootstrap section unchanged. */
+    /**
+     * Whether the local PostgreSQL is a primary, or last ran as one. The bootstrap section does not show this, because
+     * it stays unchanged when a standby cluster is promoted.
+     */
     private static boolean wasPrimary(Postgres postgres) {
         PostgresView pg = postgres.observe(Duration.ofSeconds(3));
         if (pg.isPrimary()) {
@@ -180,7 +183,10 @@ public final class Agent implements AutoCloseable {
         return recoveries;
     }
 
-    /** Queries the known members for a recovery while the agent waits for the DCS, before the first {@link #step}. */
+    /**
+     * Asks the known members whether {@code regent recover} has continued the cluster without this node. This is called
+     * while the agent waits for the DCS, before the first {@link #step}.
+     */
     public void checkForRecovery() {
         recoveries.poll(evidence.members(), ClusterView.UNKNOWN, settings);
     }
@@ -218,8 +224,8 @@ public final class Agent implements AutoCloseable {
     }
 
     /**
-     * Adds a field to the member key on which no decision depends, unless its value is empty. Only the HA loop's thread
-     * may call this.
+     * Publishes an informational field in the member key; no HA decision depends on it. An empty value removes the
+     * field. Only the HA loop's thread may call this.
      */
     public void announce(String field, Map<String, ?> value) {
         announced.compute(field, (same, old) -> value.isEmpty() ? null : value);
@@ -343,7 +349,8 @@ public final class Agent implements AutoCloseable {
         Optional<ClusterView> known = lease.keysOfRenewal()
                 .map(keys ->
                         clusterReader.parse(keys, lease.view().renewedNanos().orElseThrow()));
-        // The guard gets the new deadline after the read, unless it cannot wait that long.
+        // The guard's deadline is normally extended after the DCS is read. If the current deadline could pass during
+        // the read, it is extended first.
         if (extend && known.isEmpty() && !guard.canWaitUntil(ports.clock().monotonicNanos() + timeout.toNanos())) {
             guard.arm();
             return clusterReader.read(budget.nextTimeout());
@@ -484,8 +491,9 @@ public final class Agent implements AutoCloseable {
     }
 
     /**
-     * Stops the guard when the agent exits, unless PostgreSQL may be writable. In maintenance mode a primary keeps
-     * running, but a promotion must not complete without an agent, because the operator does not know of that primary.
+     * Stops the guard when the agent exits, unless PostgreSQL may be writable. In maintenance mode the guard is stopped
+     * even then, so that a primary keeps running. During a promotion the guard stays in either mode, because the
+     * operator does not know of the new primary.
      */
     private void prepareExit() {
         LOG.info("{}", executor.exitStatus().orElseThrow().message());

@@ -24,7 +24,7 @@ final class EvidenceKeeper {
     private Optional<WalEnd> published = Optional.empty();
     private boolean outdated;
 
-    /** The evidence of another scope or namespace is not used. */
+    /** Loads the saved evidence, unless it was saved under another scope or namespace. */
     EvidenceKeeper(Postgres postgres, String basePath) {
         this.postgres = postgres;
         this.basePath = basePath;
@@ -35,7 +35,10 @@ final class EvidenceKeeper {
                 .orElse(Evidence.NONE);
     }
 
-    /** Learns from the keys that were read, and returns them as the HA rules must see them. */
+    /**
+     * Updates the saved evidence from the DCS keys that were just read. Returns the cluster state for the HA rules,
+     * corrected by the evidence if the DCS has lost data.
+     */
     ClusterView correct(ClusterView dcs, NodeView node) {
         Evidence next = evidence.updated(dcs, published, node);
         published = dcs.primaryEnd();
@@ -50,7 +53,7 @@ final class EvidenceKeeper {
         if (behind && !outdated) {
             LOG.warn(
                     "The DCS has returned to an earlier state:"
-                            + " it has the primary at {}, but this node has seen it at {}."
+                            + " it records the primary's WAL position as {}, but this node has already seen {}."
                             + " Its /leader and /sync keys are not trusted until a primary has written them again",
                     published.orElseThrow(),
                     evidence.floors().last().orElseThrow().primaryEnd());
@@ -64,7 +67,7 @@ final class EvidenceKeeper {
         return evidence.members();
     }
 
-    /** Returns the floors that this node has saved and the DCS has lost. */
+    /** Returns this node's saved {@link Floors} if the DCS has returned to an earlier state, and otherwise empty. */
     Optional<Floors> lostFloors() {
         return outdated ? Optional.of(evidence.floors()) : Optional.empty();
     }

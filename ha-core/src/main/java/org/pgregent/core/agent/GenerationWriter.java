@@ -19,7 +19,9 @@ import org.pgregent.core.model.WalEnd;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 
-/** Makes the DCS writes of a change of generation. Each fails if its key has changed since the HA cycle read it. */
+/**
+ * Writes the DCS keys during a restore or an upgrade. A write fails if its key has changed since the HA cycle read it.
+ */
 record GenerationWriter(Dcs dcs, ClusterLayout layout) {
     boolean write(GenerationKey next, ActionExecutor.Context c) throws DcsException {
         return put(
@@ -31,8 +33,8 @@ record GenerationWriter(Dcs dcs, ClusterLayout layout) {
     }
 
     /**
-     * The floors of all earlier timelines count as accepted losses, which also supersedes those that the nodes have
-     * saved.
+     * Rewrites the cluster's keys to describe the restored or upgraded data. The new /status key marks the loss of
+     * commits on all earlier timelines as accepted. That also overrides the {@link Floors} that the nodes have saved.
      */
     boolean reset(Action.ResetKeys reset, ActionExecutor.Context c) throws DcsException {
         ClusterView cluster = c.cluster();
@@ -78,8 +80,8 @@ record GenerationWriter(Dcs dcs, ClusterLayout layout) {
     }
 
     /**
-     * Skips a key that has the value already, so that a slow DCS gets further in each HA cycle. /sync is never skipped,
-     * because its new version voids delayed writes.
+     * Writes a key unless it already has the value, so that a reset on a slow DCS makes progress in each HA cycle. The
+     * /sync key is not written this way: it always needs a new version, which makes delayed older writes fail.
      */
     private <T> boolean put(String key, Optional<Versioned<T>> seen, T value, byte[] content, ActionExecutor.Context c)
             throws DcsException {

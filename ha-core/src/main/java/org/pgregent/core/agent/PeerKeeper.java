@@ -26,7 +26,7 @@ final class PeerKeeper {
     private long round;
     private Duration timeout = Duration.ZERO;
     private boolean timedOut;
-    /** When each standby last missed the timeout. */
+    /** For each standby, the time of the last status query that it did not answer in time. */
     private final Map<NodeName, Long> missedNanos = new HashMap<>();
 
     PeerKeeper(Peers peers, Clock clock, Runnable waker) {
@@ -55,9 +55,9 @@ final class PeerKeeper {
     }
 
     /**
-     * Doubles the timeout if a standby with a member key has just missed it. On a busy machine, the first TLS handshake
-     * can take longer than the usual timeout, and each new attempt would begin with another one. The raised timeout
-     * stays for one ttl in queries of that standby, because an election needs several answers in a row.
+     * Returns the timeout for the next status query. It is doubled if a standby with a member key has just failed to
+     * answer in time: on a busy machine, the TLS handshake alone can exceed the usual timeout on every attempt. Queries
+     * of that standby keep the longer timeout for one ttl, because an election needs several answers in a row.
      */
     private Duration nextTimeout(List<Peers.Peer> members, ClusterView cluster, Settings settings) {
         List<NodeName> late = answers.answers().stream()

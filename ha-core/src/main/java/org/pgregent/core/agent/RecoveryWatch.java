@@ -25,17 +25,18 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds out whether {@code regent recover} has replaced this node's quorum, and whether machines that a recovery has
- * removed are back. The DCS cannot tell, because each side has its own, so the other agents are queried. Thread-safe.
+ * Detects whether {@code regent recover} has continued the cluster without this node, and whether machines that a
+ * recovery has removed are back. It queries the other agents directly, because the survivor and the removed machines no
+ * longer share a DCS. Thread-safe.
  */
 public final class RecoveryWatch {
 
     private static final Logger LOG = LoggerFactory.getLogger(RecoveryWatch.class);
 
     /**
-     * One query to each of some agents.
+     * A round of queries, one to each agent in {@code urls}.
      *
-     * @param number tells the late answers of an abandoned round from those of the current one
+     * @param number identifies the round, so that late answers to an abandoned round can be recognized
      */
     private record Round(long number, Set<String> urls) {}
 
@@ -45,7 +46,10 @@ public final class RecoveryWatch {
     private final Runnable waker;
     private final List<QuorumRecovery> history;
 
-    /** The REST API URLs by name. Unlike the evidence, this keeps a member that is another cluster's primary. */
+    /**
+     * The members' REST API URLs by name. A member stays in this map even after it has become another cluster's
+     * primary, when {@link EvidenceKeeper} forgets it.
+     */
     private final Map<String, String> members = new TreeMap<>();
 
     private final Set<String> pendingUrls = new TreeSet<>();
@@ -67,11 +71,15 @@ public final class RecoveryWatch {
         this.waker = waker;
         this.history = port.map(RecoveryWatch::completedRecoveries).orElse(List.of());
         this.checked = port.isEmpty();
-        // A notice counts for as long as this node has the secret with which it was signed.
+        // A saved notice of this node's removal applies only while the node still uses the quorum secret with which the
+        // notice was signed.
         this.removedBy = port.flatMap(files -> files.savedRemoval().filter(files::replacesOwnQuorum));
     }
 
-    /** A recovery that was interrupted before it replaced the secret has left a notice that would stop all nodes. */
+    /**
+     * Returns the recorded recoveries, except any that was interrupted before it replaced the quorum secret. The notice
+     * of such a recovery is signed with the current secret, so publishing it would stop all nodes.
+     */
     private static List<QuorumRecovery> completedRecoveries(Recoveries files) {
         return files.history().stream()
                 .filter(recovery -> !files.replacesOwnQuorum(recovery.notice()))
@@ -88,7 +96,10 @@ public final class RecoveryWatch {
         return new RecoveryView(checked, removedBy, history, returned);
     }
 
-    /** Returns the answer to other agents. A removed node passes the notice on, in case the survivor is down. */
+    /**
+     * Returns what this agent tells other agents about recoveries. A removed node includes the notice of its removal,
+     * so that the others learn of the recovery even if the surviving node is down.
+     */
     public synchronized RecoveryReport report() {
         List<RecoveryNotice> notices = new ArrayList<>(ownNotices());
         RecoveryReport.State state = RecoveryReport.State.ACTIVE;
@@ -144,7 +155,8 @@ public final class RecoveryWatch {
         long now = clock.monotonicNanos();
         members.putAll(knownMembers);
         members.remove(local.name().value());
-        // Earlier queries may have failed only because the network was not up, so they do not count as the check.
+        // The startup check for a recovery begins when the DCS first answers. Earlier queries do not count, because
+        // they may have failed only because the network was not up.
         boolean beginsCheck = cluster.reachable() && !reachedDcs;
         reachedDcs |= beginsCheck;
         if (beginsCheck || !cluster.reachable()) {
@@ -159,7 +171,8 @@ public final class RecoveryWatch {
         }
         Set<String> urls = new TreeSet<>(members.values());
         history.forEach(recovery -> urls.addAll(recovery.removed().values()));
-        // A quorum that starts again gives each former lease a whole ttl, so at first a member key proves nothing.
+        // Members that the DCS shows as running need no query. That holds only once the DCS has been reachable for one
+        // ttl, because a restarted quorum keeps the keys of absent members for that long.
         if (now - withoutDcsNanos > settings.ttl().toNanos()) {
             cluster.members().stream().filter(MemberView::isRunning).forEach(member -> member.apiUrl()
                     .ifPresent(urls::remove));
@@ -173,7 +186,10 @@ public final class RecoveryWatch {
         return new Round(roundNumber, urls);
     }
 
-    /** A node that {@code remove-node} has removed still has the secret, but no longer speaks for the cluster. */
+    /**
+     * Whether this node must obey the notice. The notice must be signed with this quorum's secret, and must not come
+     * from a node that {@code remove-node} has removed, although such a node still knows the secret.
+     */
     private boolean removesThisNode(RecoveryNotice notice) {
         Recoveries files = port.orElseThrow();
         if (!files.replacesOwnQuorum(notice)) {
@@ -208,7 +224,7 @@ public final class RecoveryWatch {
             endsCheck = !checked && reachedDcs && pendingUrls.isEmpty();
             checked |= endsCheck;
         }
-        // The HA loop is woken first, so that a slow disk cannot delay the stop.
+        // Wake the HA loop before saving the notice, so that a slow disk cannot delay stopping PostgreSQL.
         if (isNewRemoval || endsCheck) {
             waker.run();
         }

@@ -86,7 +86,10 @@ public final class Json {
         }
     }
 
-    /** Java reads 10e2147483647, but writes it in a form that it cannot read. No double has an exponent beyond 500. */
+    /**
+     * Rejects numbers with an exponent beyond 500, which is more than any double has. Java can parse a number such as
+     * 10e2147483647, but then writes it in a form that it cannot parse again.
+     */
     private static boolean hasSaneNumbers(@Nullable Object value) {
         if (value instanceof Map<?, ?> map) {
             return map.values().stream().allMatch(Json::hasSaneNumbers);

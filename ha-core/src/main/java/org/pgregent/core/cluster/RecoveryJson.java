@@ -16,7 +16,10 @@ import org.pgregent.core.model.RecoveryReport;
 import org.pgregent.core.model.SystemId;
 import org.pgregent.core.model.Timeline;
 
-/** The JSON of the records of {@code regent recover}. The parsers return empty if any part of a text is invalid. */
+/**
+ * Converts the records of {@code regent recover} to and from JSON. The parsers return empty if any part of a text is
+ * invalid.
+ */
 public final class RecoveryJson {
 
     /** The file in the quorum's data directory that lists the recoveries that have led to this quorum. */
@@ -113,7 +116,7 @@ public final class RecoveryJson {
 
     private static <T> T as(Class<T> type, @Nullable Object value) {
         if (value == null || !type.isInstance(value)) {
-            throw new IllegalArgumentException("a field is missing, or is no " + type.getSimpleName());
+            throw new IllegalArgumentException("a field is missing, or is not of type " + type.getSimpleName());
         }
         return type.cast(value);
     }

@@ -59,7 +59,10 @@ public sealed interface Action {
     record KeepLeadership(boolean armGuard, Optional<StatusUpdate> status, Optional<HistoryUpdate> history)
             implements Action {}
 
-    /** Reserves in the /status key the timeline that this node's promotion will begin, and writes the floors. */
+    /**
+     * Writes two things to the /status key: the timeline that this node reserves for its promotion, and the {@link
+     * Floors}.
+     */
     record RecordTimeline(Timeline next, Floors floors, Optional<String> seenStatusVersion) implements Action {}
 
     /** Writes the last WAL position, if given, to /status. Deletes the leader key even if that write fails. */
@@ -82,7 +85,7 @@ public sealed interface Action {
 
     record DeleteDrain(String seenVersion) implements Action {}
 
-    /** Writes the /regent_generation key if it is as this HA cycle has read it. Any node may do so. */
+    /** Writes the /regent_generation key, unless it has changed since this HA cycle read it. Any node may write it. */
     record WriteGeneration(GenerationKey next) implements Action {}
 
     /** Makes /status, /sync, /history and /initialize describe a new generation, and then writes {@code next}. */
@@ -197,7 +200,7 @@ public sealed interface Action {
 
     record StartPrimary() implements Task {}
 
-    /** Starts a standby. With a {@code timeline}, it does not follow a later one until its next start. */
+    /** Starts a standby. If {@code timeline} is given, the standby follows no later timeline until it is restarted. */
     record StartReplica(Optional<Upstream> upstream, Optional<Timeline> timeline) implements Task {
         public StartReplica(Optional<Upstream> upstream) {
             this(upstream, Optional.empty());
@@ -230,8 +233,8 @@ public sealed interface Action {
     record CheckDivergence(Upstream leader) implements Task {}
 
     /**
-     * Looks for commits that should have survived, in the WAL that the leader lacks. The result is DIVERGED if it finds
-     * any.
+     * Searches the part of this node's WAL that the leader lacks for commits that must not be discarded. The result is
+     * DIVERGED if there are any.
      */
     record CheckCommits(Upstream leader, KeptCommits kept) implements Task {}
 

@@ -66,10 +66,10 @@ public record Decision(
     }
 
     /**
-     * Returns whether the next HA cycle reuses this one's read of a slow DCS. The members' answers to a query would be
-     * too old after another read.
+     * Returns whether the next HA cycle reuses this cycle's cluster state instead of reading the DCS. It does so while
+     * the members are queried and the DCS is slow, because their answers would be outdated after another read.
      *
-     * @param reused whether this cycle has reused a read itself
+     * @param reused whether this cycle has itself reused the previous cycle's state
      */
     public boolean keepsRead(NodeView node, boolean reused, boolean dcsIsSlow) {
         return reused

@@ -59,7 +59,8 @@ public record DrainMemory(Optional<Long> startedNanos, boolean sessionsCooperate
                         .noneMatch(m ->
                                 m.name().value().equals(key.value().leader()) && m.isRunning() && m.reportsPrimary());
         GenerationKey change = s.cluster().change();
-        // An upgrade can take longer than any other stop, and so can the start that follows its abort.
+        // During a restore or an upgrade, clients may be held longer, by the downtime that the request allows. The
+        // extension is kept afterwards, because the start after an abort can also be slow.
         boolean replacesData = change.isUnderWay() && change.stage() != GenerationKey.Stage.PREPARING;
         Duration extension = replacesData ? change.request().pause() : known.extension();
         Duration limit =

@@ -5,12 +5,15 @@ import org.pgregent.core.model.LeaseView;
 import org.pgregent.core.model.NodeName;
 
 /**
- * What happens to the guard's deadline at the beginning of an HA cycle. A lease outlives a leader key that an operator
- * has deleted, so a renewal alone does not let PostgreSQL write for longer: the DCS is read first.
+ * What happens to the guard's deadline at the beginning of an HA cycle. Renewing the lease is not enough to extend the
+ * deadline, because an operator may have deleted the leader key. The agent therefore reads the DCS first.
  */
 public enum GuardDeadline {
     EXTEND,
-    /** The key may be gone, so the cycle must end in time to stop PostgreSQL before the guard does. */
+    /**
+     * The deadline is not extended, because the leader key may be gone. The HA cycle must finish early enough for the
+     * agent to stop PostgreSQL before the guard kills it.
+     */
     LIMIT_THE_CYCLE,
     KEEP;
 
@@ -27,7 +30,8 @@ public enum GuardDeadline {
             }
             return cluster.isLeader(me) ? EXTEND : LIMIT_THE_CYCLE;
         }
-        // After a primary has taken its deleted key again, the agent goes by the lease, and so must the guard.
+        // A primary may have acquired the leader key again after the key was deleted. The agent then lets it write
+        // until the lease's deadline, so the guard must get that deadline too.
         boolean keyIsOnOwnLease = cluster.reachable()
                 && cluster.isLeader(me)
                 && cluster.leader().orElseThrow().leaseId().equals(lease.id());

@@ -11,8 +11,9 @@ import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
 /**
- * The /failover request and the planned stop. {@code doneNanos} is when this node released the leader key for that, and
- * is cleared when this node's PostgreSQL runs again.
+ * What this node remembers about the /failover request and the planned stop.
+ *
+ * @param doneNanos when this node released the leader key to hand over; cleared when its PostgreSQL runs again
  */
 public record HandoverMemory(Optional<SeenRequest> request, Optional<PlannedStop> stop, Optional<Long> doneNanos)
         implements Memory.Part {
@@ -20,8 +21,9 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<PlannedStop
     static final HandoverMemory NONE = new HandoverMemory(Optional.empty(), Optional.empty(), Optional.empty());
 
     /**
-     * A request in the /failover key, with the time when this node first saw it and the leader at that time. {@code
-     * withoutLeader}: this node had seen before that there was none.
+     * A request in the /failover key, with the time when this node first saw it and the leader at that time.
+     *
+     * @param withoutLeader whether this node already knew that there was no leader when the request appeared
      */
     public record SeenRequest(String version, long sinceNanos, Optional<NodeName> leader, boolean withoutLeader) {}
 
@@ -45,9 +47,13 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<PlannedStop
                 doneNanos.filter(at -> !runsAgain));
     }
 
-    /** Applies the responses that need no action. The rules carry out a rollback, and the response to a crash. */
+    /**
+     * Updates or abandons the planned stop after interruptions that need no action on PostgreSQL. Rollbacks and crashes
+     * do need an action, so the HA rules handle them.
+     */
     private static Optional<PlannedStop> afterInterruptions(Situation s, PlannedStop before) {
-        // Only a failover request that is still pending waives the wait for a clean shutdown.
+        // The purpose is derived from the /failover key again, because the wait for a clean shutdown may be skipped
+        // only while a failover request is still pending.
         PlannedStop stop =
                 before.purpose().isRequested() && s.cluster().reachable() ? before.with(s.requestedPurpose()) : before;
         for (Interruption interruption : Interruption.values()) {
@@ -85,7 +91,10 @@ public record HandoverMemory(Optional<SeenRequest> request, Optional<PlannedStop
         };
     }
 
-    /** Enters a phase, or begins it again. */
+    /**
+     * Returns a copy in which the planned stop is in this phase. The phase's timer restarts even if the phase is the
+     * same.
+     */
     public HandoverMemory entering(Situation s, Purpose purpose, Phase phase) {
         PlannedStop next = new PlannedStop(
                 purpose,

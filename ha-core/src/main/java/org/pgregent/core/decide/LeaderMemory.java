@@ -66,7 +66,8 @@ public record LeaderMemory(
                 .wal()
                 .written()
                 .filter(any -> s.postgres().wal().disk().writersWait());
-        // A primary whose disk hangs still answers queries. One whose disk is slow flushes some WAL now and then.
+        // A primary whose disk hangs still answers queries. It counts as stuck if processes wait to write WAL and the
+        // flush position has not moved since the last cycle. On a disk that is merely slow, the position advances.
         boolean stuck = waitingAt.isPresent() && waitingAt.equals(stuckAt);
         boolean broken = leads && (stuck || (s.postgres().role().isEmpty() && !alive && !s.repairsAsStandbyLeader()));
         boolean runsWithUnknownRole =

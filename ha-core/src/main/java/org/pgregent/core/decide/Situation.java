@@ -190,7 +190,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return WalEnd.of(postgres().wal().timeline(), postgres().wal().position());
     }
 
-    /** Whether something has happened, and less than {@code limit} ago. */
+    /** Whether the time {@code nanos} is present and less than {@code limit} ago. */
     public boolean isRecent(Optional<Long> nanos, Duration limit) {
         return nanos.filter(at -> now.since(at).compareTo(limit) < 0).isPresent();
     }
@@ -419,13 +419,14 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                 .orElse(false);
     }
 
-    /** Whether an operator requested a failover to this node, even if another node has commits that it lacks. */
+    /** Whether an operator has requested a failover to this node, and has accepted that commits may be lost. */
     public boolean isForcedCandidate() {
         return isFailoverCandidate() && dueRequest().orElseThrow().value().acceptsLoss();
     }
 
     /**
-     * Whether the request was made when there was no leader. The operator has then vouched that the former one is down.
+     * Whether the /failover request was made while there was no leader. Such a request counts as the operator's
+     * confirmation that the former leader is down.
      */
     public boolean wasRequestedWithoutLeader() {
         return memory.handover()
@@ -443,7 +444,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
                         .isPresent();
     }
 
-    /** Returns the purpose of a stop for the /failover key. */
+    /** Returns FAILOVER if a manual failover is due according to the /failover key, and otherwise SWITCHOVER. */
     public Purpose requestedPurpose() {
         return dueRequest().filter(request -> !request.value().isSwitchover()).isPresent()
                 ? Purpose.FAILOVER
@@ -507,7 +508,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     /** Releases the leader key after publishing the given position, if that is possible. */
     public Optional<Decision> releaseKey(Optional<Lsn> position, String because, Memory next) {
         Optional<Lsn> published = cluster.floors().flatMap(Floors::last).map(Floor::written);
-        // A node whose disk was restored must not lower the position with which the candidates are compared.
+        // Never publish a lower WAL position than the DCS already has, because the candidates are compared with it.
+        // This node's position can be lower if its disk was restored from a snapshot.
         Optional<Lsn> higher =
                 position.filter(own -> published.filter(own::isBefore).isEmpty());
         return release(new Action.ReleaseLeadership(higher), false, because, next);
@@ -527,7 +529,8 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
     }
 
     /**
-     * Every release passes here. Another node may be promoted at once, so PostgreSQL must be unable to accept writes.
+     * Releases the leader key, but only once PostgreSQL cannot accept writes, because another node may be promoted at
+     * once. All rules release the key through this method.
      */
     private Optional<Decision> release(Action action, boolean shutDown, String because, Memory next) {
         boolean ownDataMayBeWritable = !shutDown && !systemIdMismatch() && node.mayBeWritable();
@@ -582,7 +585,7 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return attemptOrSkip(task, because, next).or(() -> awaitRetry(task.kind()));
     }
 
-    /** Like {@link #attempt}, but leaves the HA cycle to the later rules until the task may be repeated. */
+    /** Like {@link #attempt}, but returns empty during the retry delay after a failure, so that later rules can run. */
     public Optional<Decision> attemptOrSkip(Action.Task task, String because) {
         return attemptOrSkip(task, because, memory);
     }
@@ -591,7 +594,10 @@ public record Situation(ClusterView cluster, NodeView node, Settings settings, N
         return backingOff(task.kind()) ? Optional.empty() : start(task, because + lastFailure(task.kind()), next);
     }
 
-    /** The waiting half of {@link #attempt}, for a rule that has further steps before it starts the task. */
+    /**
+     * Returns a decision to wait if the task has failed and may not be retried yet. A rule uses this instead of {@link
+     * #attempt} if it has further steps before it starts the task.
+     */
     public Optional<Decision> awaitRetry(TaskKind kind) {
         return backingOff(kind)
                 ? waitBecause(

@@ -25,8 +25,8 @@ final class SleepCalculator {
                     : s.lease().renewedNanos().orElseThrow();
             sleep = shorter(sleep, s.now().until(renewed + s.longestSleep().toNanos()));
         }
-        // In maintenance mode a primary outlives its right to write, and so does one that cannot be stopped. There is
-        // then nothing to wake up for.
+        // The loop normally wakes when the primary's right to write expires. In maintenance mode, or if a stop hangs,
+        // the primary can still be running after that time, which then no longer shortens the sleep.
         boolean outlived = (s.paused() || s.node().isRunning(TaskKind.STOP))
                 && s.writeRight().isOverAt(now);
         if (s.node().mayBeWritable() && s.writeRight().exists() && !outlived) {

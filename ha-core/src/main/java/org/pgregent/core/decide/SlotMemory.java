@@ -32,8 +32,8 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
     static final SlotMemory NONE = new SlotMemory(Map.of(), List.of(), List.of(), false);
 
     /**
-     * A slot whose database is missing never appears, and the wait for it must end before the leader's wait for this
-     * node.
+     * How long a standby waits for the new primary to create its logical slots after a restore or an upgrade. A slot
+     * whose database is missing never appears. The limit must be shorter than the leader's wait for this standby.
      */
     private static final Duration CREATION_TIME = Duration.ofSeconds(5);
 
@@ -71,8 +71,8 @@ public record SlotMemory(Map<String, Lsn> safeFrom, List<String> ready, List<Str
         }
         usable.sort(Comparator.naturalOrder());
         List<String> missing = absent.stream().filter(published::containsKey).toList();
-        // The first primary of a generation is about to create its slots, and waits for the copies before clients
-        // return.
+        // After a restore or an upgrade, the new primary creates its logical slots. It waits for the standbys to copy
+        // them before it lets the clients back in.
         boolean awaited = s.cluster().change().isStarting()
                 && !(s.isRecent(Optional.of(s.memory().generation().sinceNanos()), CREATION_TIME) ? absent : missing)
                         .isEmpty()

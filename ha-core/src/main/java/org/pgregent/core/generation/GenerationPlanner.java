@@ -28,13 +28,16 @@ import org.pgregent.core.model.SyncSettings;
 import org.pgregent.core.model.SyncView;
 import org.pgregent.core.race.FormerPrimary;
 
-/** Decides whether a change of generation is committed or aborted, and what this node's data then is. See ADR 24. */
+/**
+ * Decides whether a restore or an upgrade (a change of {@link Generation}) is committed or aborted, and whether this
+ * node's data is still current afterwards. See ADR 24.
+ */
 public record GenerationPlanner(Situation s) {
     public GenerationKey key() {
         return s.cluster().change();
     }
 
-    /** Whether the key has been in its stage for less than this time. */
+    /** Whether this node first saw the current version of the /regent_generation key less than {@code limit} ago. */
     public boolean isYoungerThan(Duration limit) {
         return s.now().since(s.memory().generation().sinceNanos()).compareTo(limit) < 0;
     }
@@ -43,7 +46,10 @@ public record GenerationPlanner(Situation s) {
         return key().request().isSource(s.me());
     }
 
-    /** Returns why this agent cannot know which data may run. */
+    /**
+     * Returns an error message if the record of a restore or an upgrade cannot be read, in the DCS or on this node. The
+     * agent then cannot know whether to start the old or the new data.
+     */
     public Optional<String> unreadableRecord() {
         if (key().stage() == Stage.UNKNOWN) {
             return Optional.of("the DCS key /regent_generation cannot be read: "
@@ -56,7 +62,7 @@ public record GenerationPlanner(Situation s) {
                 .map(work -> "this node's state directory cannot be read: " + work.text());
     }
 
-    /** Returns a member's work for the requested change. */
+    /** Returns a member's latest step in the requested restore or upgrade. */
     public Optional<Work> workOf(NodeName name) {
         if (name.equals(s.me())) {
             return s.node().generation().workFor(key().change());
@@ -64,7 +70,7 @@ public record GenerationPlanner(Situation s) {
         return s.cluster().member(name).flatMap(MemberView::generation).flatMap(view -> view.workFor(key().change()));
     }
 
-    /** Returns the new data, once the source has completed it. */
+    /** Returns the new generation, once the source node has finished producing its data. */
     public Optional<Generation> newData() {
         if (key().request().target() instanceof ToHeldData back) {
             return Optional.of(back.generation());
@@ -98,7 +104,10 @@ public record GenerationPlanner(Situation s) {
                 .toList();
     }
 
-    /** Whether strict mode would find no synchronous standby among these nodes, apart from the stopped one. */
+    /**
+     * Whether commits would block under synchronous_mode_strict, because none of {@code nodes} can be a synchronous
+     * standby while the node {@code stopped} is down.
+     */
     private boolean commitsWouldWait(List<NodeName> nodes, NodeName stopped, NodeName primary) {
         List<NodeName> running =
                 nodes.stream().filter(name -> !name.equals(stopped)).toList();
@@ -144,7 +153,10 @@ public record GenerationPlanner(Situation s) {
         return brokenPromise();
     }
 
-    /** The change is carried out as the operator has confirmed it, or not at all, because an abort loses nothing. */
+    /**
+     * Returns why the change can no longer be carried out exactly as the operator confirmed it. The change is then
+     * aborted rather than adapted, because an abort loses nothing.
+     */
     private Optional<String> brokenPromise() {
         GenerationKey key = key();
         List<NodeName> members = key.request().members();
@@ -162,12 +174,15 @@ public record GenerationPlanner(Situation s) {
         return members.stream().flatMap(name -> failureOf(name).stream()).findFirst();
     }
 
-    /** Returns the key that commits the change, if this node may write it now. */
+    /**
+     * Returns the value of /regent_generation that takes the change past its point of no return, if this node may write
+     * it now.
+     */
     public Optional<GenerationKey> commit() {
         GenerationKey key = key();
         List<NodeName> holders = holders();
-        // Without a leader, the source commits when an election could. Whoever acquires the key later finds this stage,
-        // and stays stopped.
+        // If there is no leader, the source node may commit the change, under the conditions that would allow an
+        // election. A node that acquires the leader key later sees the change's stage and leaves PostgreSQL stopped.
         boolean leaderless = s.nobodyLeads()
                 && iAmSource()
                 && FormerPrimary.checkDcsDataLoss(s).isEmpty()
@@ -197,7 +212,7 @@ public record GenerationPlanner(Situation s) {
                 .map(hold -> new HeldStandby(hold.name(), now.plus(hold.maxTime()), new Lsn(start + hold.maxBytes())));
     }
 
-    /** Returns the other members that start the new data at once. */
+    /** Returns the other members that already have the new data and will stream directly from the new primary. */
     public List<MemberView> firstStandbys() {
         return s.cluster().members().stream()
                 .filter(member -> !member.name().equals(s.me())
@@ -209,7 +224,8 @@ public record GenerationPlanner(Situation s) {
     }
 
     /**
-     * Returns the first /sync key of the new generation. All holders have the same WAL, so any of them may be in it.
+     * Returns the first /sync key of the new generation. All nodes that have the new data have the same WAL, so any of
+     * them may be listed as synchronous.
      */
     public Optional<SyncView> firstSync() {
         SyncSettings settings = s.settings().sync();
@@ -227,8 +243,8 @@ public record GenerationPlanner(Situation s) {
     }
 
     /**
-     * Whether the held standby must join the cluster: the hold has reached its limit of time or of retained WAL, or
-     * commits would wait for that standby.
+     * Whether the standby that keeps the old version after an upgrade must now rejoin the cluster. It must if its
+     * {@link Hold} has reached the limit of time or of retained WAL, or if commits would block without it.
      */
     public boolean holdHasExpired() {
         Optional<Hold> hold = Hold.of(key());
@@ -246,7 +262,9 @@ public record GenerationPlanner(Situation s) {
         return s.cluster().generation().map(Generation::id).orElse(0L);
     }
 
-    /** Whether this node has the data of a committed generation beside its data directory. */
+    /**
+     * Whether the change is committed, and this node has the new data but has not yet moved it into its data directory.
+     */
     public boolean awaitsInstallation() {
         Optional<Work> work = s.node().generation().work();
         if (work.isEmpty() || work.get().data().isEmpty()) {
@@ -281,7 +299,7 @@ public record GenerationPlanner(Situation s) {
                         .contains(s.postgres().control().get());
     }
 
-    /** Whether no other rule may judge or change the data directory. */
+    /** Whether a restore or an upgrade controls the data directory, so that the other HA rules must leave it alone. */
     public boolean ownsDataDirectory() {
         return key().stage() == Stage.CONVERTING
                 || key().stage() == Stage.COMMITTED
@@ -290,7 +308,10 @@ public record GenerationPlanner(Situation s) {
                 || s.node().generation().work().filter(Work::usesDataDirectory).isPresent();
     }
 
-    /** Returns a member that has a later generation than this node, if the DCS may have lost its record of it. */
+    /**
+     * Returns a member whose data is of a later generation than this node's. This is checked only if the DCS may have
+     * lost data, and with it the record of that generation.
+     */
     public Optional<NodeName> laterMember() {
         if (!s.cluster().mayHaveLostData() || s.postgres().control().isEmpty()) {
             return Optional.empty();

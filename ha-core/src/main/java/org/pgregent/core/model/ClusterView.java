@@ -83,14 +83,16 @@ public record ClusterView(
     }
 
     /**
-     * Adds this node's evidence. If the DCS has lower floors, it has lost data. The evidence then replaces its /status
-     * key, and its /sync key counts only for a primary, which corrects it, or after this node has written it.
+     * Returns this view, corrected by what the node has saved. If the {@link Floors} in the DCS are lower than the
+     * saved ones, the DCS has lost data, and the saved floors replace those in /status. The /sync key is then trusted
+     * only if this node is a primary, which will correct the key, or if it leads and the key names it alone.
      */
     public ClusterView correctedBy(Evidence saved, NodeView node) {
         List<MemberView> current = generation()
                 .map(now -> members.stream().map(member -> member.seenIn(now)).toList())
                 .orElse(members);
-        // A node that was restored together with the DCS has no evidence, so the others publish theirs.
+        // Include the floors that the other members publish. If this node was restored from a snapshot together with
+        // the DCS, its own saved floors are just as outdated as the DCS.
         Floors known = current.stream()
                 .filter(member ->
                         !member.name().equals(node.name()) && !node.postgres().isPrimary())
@@ -123,14 +125,18 @@ public record ClusterView(
 
     /** Whether the /status key shows an earlier position of the primary than these floors do. */
     public boolean isBehind(Floors known) {
-        // After the commit of a generation, the keys are those of two clusters until they have been reset.
+        // In the COMMITTED stage of a restore or an upgrade, some keys still describe the old data and others the new
+        // data, so the positions cannot be compared.
         return change().stage() != GenerationKey.Stage.COMMITTED
                 && known.last()
                         .flatMap(last -> primaryEnd().filter(last.primaryEnd()::isAheadOf))
                         .isPresent();
     }
 
-    /** Returns the last position that a primary has published. Patroni has its timeline only in the /history key. */
+    /**
+     * Returns the last WAL position that a primary has published. If that primary ran under Patroni, the timeline is
+     * taken from the /history key, because Patroni does not write it to /status.
+     */
     public Optional<WalEnd> primaryEnd() {
         return wasLedWithoutFloors() && !lastLeaderWasStandby() && !isStandbyCluster()
                 ? optime().map(lsn -> new WalEnd(timelineOfHistory().orElse(new Timeline(1)), lsn))
@@ -143,15 +149,17 @@ public record ClusterView(
     }
 
     /**
-     * Whether the last leader was Patroni or a standby leader. Whatever their promotions have lost counts as accepted.
+     * Whether the last leader published no {@link Floors}, because it was Patroni or a standby leader. Any loss of
+     * commits in such a leader's promotion is treated as accepted.
      */
     public boolean wasLedWithoutFloors() {
         return optime().isPresent() && floors().isEmpty();
     }
 
-    /** Returns the WAL that every primary must have in synchronous mode. */
+    /** Returns the WAL position that a node must have reached to become the primary in synchronous mode. */
     public Optional<WalEnd> floor(Settings settings) {
-        // Patroni may have promoted a node that failed before it wrote the /status key.
+        // Ignore the floors if the cluster is on a later timeline than the /status key knows of. Patroni may have
+        // promoted a node that failed before it wrote that key.
         Timeline ours = status.flatMap(key -> key.value().timeline()).orElse(new Timeline(1));
         return floors().filter(floors -> settings.sync().isOn()
                         && floors.last()

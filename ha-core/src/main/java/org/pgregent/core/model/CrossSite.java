@@ -22,7 +22,10 @@ public record CrossSite(String value) {
         return Optional.of(new CrossSite(value.toString()));
     }
 
-    /** A value that is already in the DCS does not count, because it must not block other changes, such as a pause. */
+    /**
+     * Returns the unsupported value if this configuration change introduces it. A value that was already in the DCS is
+     * not reported, because it must not block other changes, such as a pause.
+     */
     public static Optional<CrossSite> introducedBy(DynamicConfig before, DynamicConfig after) {
         Optional<CrossSite> found = unsupportedIn(after);
         return found.equals(unsupportedIn(before)) ? Optional.empty() : found;

@@ -10,17 +10,21 @@ import java.util.TreeMap;
 import org.pgregent.core.model.PostgresView.DataDir;
 
 /**
- * What this node has learned about its cluster. It is saved in the state directory, and does not expire, because the
- * DCS can lose its data, return to a snapshot, or be one of two.
+ * What this node has learned about its cluster. It is saved in the state directory and does not expire. The node needs
+ * its own record because the DCS can lose its data or be restored from a snapshot, and because other members may be
+ * using a different DCS.
  *
  * @param members the REST API URLs of the nodes that have been members
- * @param removedAt the value of the /regent_removed key; a higher one supersedes this evidence
+ * @param removedAt the time in the /regent_removed key; a later removal of the cluster invalidates this evidence
  */
 public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<String, String> members, long removedAt) {
 
     public static final Evidence NONE = new Evidence(Optional.empty(), Floors.NONE, new TreeMap<>(), 0);
 
-    /** Every absent member costs a request now and then, so a cluster whose members change their names forgets some. */
+    /**
+     * How many absent members are remembered. Each is queried periodically, so the list must not grow forever in a
+     * cluster whose members keep changing their names.
+     */
     private static final int ABSENT_MAX = 32;
 
     public Evidence {
@@ -40,7 +44,8 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
     public Evidence updated(ClusterView dcs, Optional<WalEnd> last, NodeView node) {
         PostgresView pg = node.postgres();
         boolean empty = pg.dataDir() == DataDir.EMPTY || pg.dataDir() == DataDir.UNFINISHED;
-        // A DCS with another cluster may be the wrong one. The evidence stays as long as the data that it is about.
+        // If the DCS describes another cluster, this node may be connected to the wrong DCS. Keep the evidence until
+        // the data directory is emptied or belongs to that other cluster.
         if (!empty
                 && system.isPresent()
                 && dcs.systemId().isPresent()
@@ -58,8 +63,9 @@ public record Evidence(Optional<SystemId> system, Floors floors, SortedMap<Strin
 
     private static Floors floors(Floors own, ClusterView dcs, Optional<WalEnd> last, PostgresView pg) {
         Floors published = dcs.floors().orElse(Floors.NONE);
-        // A leader that knows of higher floors publishes them. So if this node streams from one that keeps writing
-        // lower ones, the higher ones belong to a history that this node does not have.
+        // The saved floors are obsolete if this node streams from a leader whose published position advances but is
+        // still below them. A leader that knew the higher floors would publish them, so they must belong to a branch of
+        // the WAL history that this node does not have.
         boolean followsLower = pg.isStreaming()
                 && last.flatMap(before -> dcs.primaryEnd().filter(end -> end.isAheadOf(before)))
                         .isPresent();

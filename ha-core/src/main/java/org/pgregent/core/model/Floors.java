@@ -11,16 +11,20 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * What the primaries have published about the commits that must survive, for each of the last timelines. A floor never
- * sinks; only an operator can remove it. ADR 21 explains the design.
+ * The floors of the most recent timelines. A floor is a WAL position, published by the primary, up to which commits
+ * must survive a failover. It never decreases, and only an operator can remove it. ADR 21 explains the design.
  *
- * @param acceptedBefore an operator has accepted the loss of whatever this timeline lacks of the earlier ones
+ * @param acceptedBefore a timeline number. An operator has accepted the loss of all commits of earlier timelines that
+ *     this timeline does not contain
  */
 public record Floors(List<Floor> floors, long acceptedBefore) {
 
     public static final Floors NONE = new Floors(List.of(), 0);
 
-    /** How many timelines the /status key covers. A node that is away for longer has saved its own. */
+    /**
+     * How many timelines have their floor in the /status key. A node on an even older timeline uses the floor that it
+     * has saved locally.
+     */
     private static final int PUBLISHED_MAX = 4;
 
     private static final Pattern TIMELINE = Pattern.compile("\\d{1,10}");
@@ -63,7 +67,10 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
         return floors.stream().reduce((earlier, later) -> later);
     }
 
-    /** Returns what every primary must have in synchronous mode. A new timeline has no floor of its own at first. */
+    /**
+     * Returns the WAL position that a new primary must have reached in synchronous mode. Until a new timeline has a
+     * floor, the floor of the previous timeline applies.
+     */
     public Optional<WalEnd> synchronous() {
         return floors.stream()
                 .filter(floor -> !floor.synchronous() || !floor.position().isZero())
@@ -72,7 +79,7 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
                 .map(Floor::end);
     }
 
-    /** Returns the floors that a node on this timeline may hold commits for. */
+    /** Returns the nonzero floors of the given timeline and of all earlier ones. */
     public List<WalEnd> upTo(Timeline timeline) {
         return floors.stream()
                 .filter(floor -> !timeline.isBefore(floor.timeline())
@@ -91,7 +98,10 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
         return new Floors(floors, timeline.number());
     }
 
-    /** Forgets the older timelines, except the one that a node on the given timeline would leave. */
+    /**
+     * Returns a copy with only the newest floors. It also keeps the last floor at or before the timeline {@code own},
+     * which a node on that timeline still needs.
+     */
     public Floors trimmed(Timeline own) {
         Optional<Timeline> kept = upTo(own).stream().map(WalEnd::timeline).reduce((earlier, later) -> later);
         return new Floors(
@@ -102,7 +112,10 @@ public record Floors(List<Floor> floors, long acceptedBefore) {
                 acceptedBefore);
     }
 
-    /** All values are strings, so that a parsed document equals the one that was written. */
+    /**
+     * Returns the floors as JSON fields. Numbers are written as strings, so that the map is still equal after it has
+     * been written and parsed.
+     */
     public Map<String, Object> fields() {
         Map<String, Object> fields = new TreeMap<>();
         for (Floor floor : floors) {

@@ -33,7 +33,10 @@ public record Generation(long id, SystemId system, int version, WalEnd start) {
                 new WalEnd(new Timeline(Long.parseLong(parts.group(4))), Lsn.parse(parts.group(5)))));
     }
 
-    /** Whether a data directory descends from this generation, whatever it has recorded. */
+    /**
+     * Whether a data directory descends from this generation, judging only by the system identifier and the timeline in
+     * its control file.
+     */
     public boolean contains(PostgresView.Control control) {
         return control.systemId().equals(system) && !control.latestTimeline().isBefore(start.timeline());
     }

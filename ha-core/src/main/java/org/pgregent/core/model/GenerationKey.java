@@ -7,10 +7,10 @@ import java.util.Optional;
 import org.pgregent.core.model.GenerationRequest.Kind;
 
 /**
- * The /regent_generation key: the cluster's {@link Generation}, and the last request for another one. {@link
- * GenerationKeyFormat} reads and writes it.
+ * The /regent_generation key: the cluster's {@link Generation}, and the last request for a restore or an upgrade.
+ * {@link GenerationKeyFormat} reads and writes it.
  *
- * @param unknownFields those of a later version, which every write keeps
+ * @param unknownFields the fields that a later version of pgregent has added; every write preserves them
  */
 public record GenerationKey(
         Current current, GenerationRequest request, Progress progress, Map<String, Object> unknownFields) {
@@ -18,31 +18,40 @@ public record GenerationKey(
             Current.FIRST, GenerationRequest.NONE, Progress.at(Stage.DONE, Optional.empty()), Map.of());
 
     public enum Stage {
-        /** The members do what they can while clients work. The coordinator then stops the primary. */
+        /** The members prepare the new data while the database is still online. The leader then stops the primary. */
         PREPARING,
-        /** All servers are stopped, and the new data is completed. Only from here is a commit possible. */
+        /** All servers are stopped while the new data is completed. Only this stage can lead to {@link #COMMITTED}. */
         CONVERTING,
-        /** The holders install the new data, and their leader resets the other keys. */
+        /**
+         * The point of no return has passed. The nodes that have the new data install it, and the leader resets the
+         * other DCS keys.
+         */
         COMMITTED,
         STARTING,
         /** The primary runs, and clients are held until the standbys stream. */
         JOINING,
         DONE,
         ABORTED,
-        /** This version cannot read the key. Its agents start and delete nothing, and go on fencing. */
+        /**
+         * This version of pgregent cannot read the key. The agent neither starts PostgreSQL nor deletes data, but
+         * fencing still works.
+         */
         UNKNOWN
     }
 
     /**
      * The data that the cluster has now.
      *
-     * @param holders the nodes that had that data at its commit
+     * @param holders the nodes that had this data when the restore or upgrade passed its point of no return
      */
     public record Current(Optional<Generation> generation, List<NodeName> holders, Optional<HeldStandby> held) {
         static final Current FIRST = new Current(Optional.empty(), List.of(), Optional.empty());
     }
 
-    /** The holder that keeps its old data as a way back, until the time or the primary's WAL reaches a limit. */
+    /**
+     * The standby that keeps its old data so that an upgrade can be rolled back. It does so until the time {@code
+     * until}, or until the primary's WAL reaches {@code untilPosition}.
+     */
     public record HeldStandby(NodeName name, Instant until, Lsn untilPosition) {}
 
     /**
@@ -118,12 +127,12 @@ public record GenerationKey(
         return stage() == Stage.PREPARING || stage() == Stage.CONVERTING;
     }
 
-    /** This is also true of a key that cannot be read. */
+    /** Whether a restore or an upgrade is in progress. A key that cannot be read counts as in progress. */
     public boolean isUnderWay() {
         return stage() != Stage.DONE && stage() != Stage.ABORTED;
     }
 
-    /** Whether the servers of a committed generation are starting, for which clients still wait. */
+    /** Whether the servers are starting on the new data, while clients are still waiting. */
     public boolean isStarting() {
         return stage() == Stage.STARTING || stage() == Stage.JOINING;
     }
@@ -163,7 +172,9 @@ public record GenerationKey(
         return with(new Current(generation(), current.holders(), Optional.empty()));
     }
 
-    /** Returns a key with only this generation, for a DCS that has lost it. */
+    /**
+     * Returns a key that records this generation and no request. It is written when the DCS has lost the generation.
+     */
     public GenerationKey recording(Generation generation) {
         Current known = new Current(Optional.of(generation), List.of(), Optional.empty());
         return new GenerationKey(known, NONE.request, NONE.progress, unknownFields);

@@ -44,7 +44,9 @@ public record GenerationRequest(
         Kind kind();
     }
 
-    /** The source's restored copy becomes the new data, and begins this timeline. */
+    /**
+     * A restore: the copy that was restored on the source node becomes the cluster's data, on the new {@code timeline}.
+     */
     public record ToCopy(long timeline) implements Target {
         @Override
         public Kind kind() {
@@ -66,7 +68,7 @@ public record GenerationRequest(
         }
     }
 
-    /** The held standby's old data becomes this generation. */
+    /** The rollback of an upgrade: the old data that a standby has kept becomes the cluster's data again. */
     public record ToHeldData(Generation generation) implements Target {
         @Override
         public Kind kind() {
@@ -75,9 +77,10 @@ public record GenerationRequest(
     }
 
     /**
-     * The standby that keeps the old version, and for how much WAL and time.
+     * The standby that is to keep the old PostgreSQL version, so that the upgrade can be rolled back. It keeps that
+     * version for at most {@code maxTime}, or until the primary has written {@code maxBytes} of WAL.
      *
-     * @param predictedRate the bytes of WAL per second that are expected meanwhile
+     * @param predictedRate the expected WAL rate during that time, in bytes per second
      */
     public record StandbyToHold(NodeName name, long maxBytes, Duration maxTime, long predictedRate) {}
 

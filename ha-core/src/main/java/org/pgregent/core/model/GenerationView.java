@@ -5,9 +5,10 @@ import java.util.Optional;
 import java.util.TreeMap;
 
 /**
- * A node's part in the cluster's generations. It is also published in the member key.
+ * The {@link Generation} of a node's data, and the node's progress in a restore or an upgrade. Both are also published
+ * in the member key.
  *
- * @param own what the data directory has recorded; empty in the cluster's first generation
+ * @param own the generation recorded in the data directory; empty before the first restore or upgrade
  */
 public record GenerationView(Optional<Generation> own, Optional<Work> work) {
     public static final String FIELD = "regent_generation";
@@ -15,7 +16,9 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
     public static final GenerationView NONE = new GenerationView(Optional.empty(), Optional.empty());
 
     public enum Step {
-        /** Does what is possible while clients work. For a restore, this completes the new data. */
+        /**
+         * Prepares the new data while the database is still online. For a restore, this step completes the new data.
+         */
         PREPARE,
         /** Completes the new data of an upgrade, while PostgreSQL is stopped. */
         CONVERT,
@@ -29,7 +32,7 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
         RECORD,
         /** Removes the new data. */
         UNDO,
-        /** This version cannot read the record of the step. The node starts and deletes nothing. */
+        /** This version of pgregent cannot read the saved step. The node neither starts PostgreSQL nor deletes data. */
         UNKNOWN;
 
         /** Whether nothing is left of the work after this step has succeeded. */
@@ -41,7 +44,7 @@ public record GenerationView(Optional<Generation> own, Optional<Work> work) {
     public enum State {
         RUNNING,
         DONE,
-        /** This includes a step that the agent's exit has interrupted. */
+        /** The step has failed, or was interrupted because the agent exited. */
         FAILED
     }
 

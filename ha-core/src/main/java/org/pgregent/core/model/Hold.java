@@ -6,17 +6,20 @@ import java.time.temporal.ChronoUnit;
 import java.util.Optional;
 
 /**
- * The limits within which a standby keeps the old version after an upgrade, as a way back.
+ * After an upgrade, one standby can keep the old PostgreSQL version so that the upgrade can be rolled back. This record
+ * has the limits of time and of WAL at which that hold ends.
  *
  * @param start the position at which the new version began to write WAL
  * @param maxBytes how much WAL the standby's slot may retain
- * @param predictedRate the bytes of WAL per second that the check before the upgrade has predicted
+ * @param predictedRate the WAL rate in bytes per second, as predicted by the check before the upgrade
  */
 public record Hold(Instant since, Instant until, Lsn start, long maxBytes, long predictedRate) {
-    /** The first minutes after an upgrade say little about the usual rate of WAL. */
+    /**
+     * For this long after an upgrade, the measured WAL rate is unreliable, so at least the predicted rate is assumed.
+     */
     private static final Duration SETTLING_TIME = Duration.ofMinutes(15);
 
-    /** Returns empty if no standby is held. */
+    /** Returns the hold that the key records, or empty if no standby keeps the old version. */
     public static Optional<Hold> of(GenerationKey key) {
         if (key.held().isEmpty() || key.generation().isEmpty()) {
             return Optional.empty();

@@ -5,10 +5,10 @@ import java.util.List;
 import java.util.Optional;
 
 /**
- * The commits that a diverged node must not discard.
+ * Describes the commits that a diverged node must not discard.
  *
- * @param floors keeps the commits below any of these positions
- * @param span keeps all commits if more time than this lies between the first and the last
+ * @param floors a commit must be kept if it lies before any of these WAL positions
+ * @param span all diverged commits must be kept if the first and the last are more than this time apart
  */
 public record KeptCommits(List<WalEnd> floors, Optional<Duration> span) {
 

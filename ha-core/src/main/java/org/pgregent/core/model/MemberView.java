@@ -186,8 +186,9 @@ public record MemberView(NodeName name, Map<String, Object> fields, Optional<Str
     }
 
     /**
-     * The WAL of an earlier generation counts for nothing, and is no source. A server that may accept writes stays
-     * visible.
+     * Returns this member without its timeline and WAL position if its data is older than the {@code current}
+     * generation. Such a member must neither count in an election nor serve as a replication source. A running primary
+     * is returned unchanged, because the others must see that it may accept writes.
      */
     MemberView seenIn(Generation current) {
         boolean isRunningPrimary = reportsPrimary() && !reportsDown();

@@ -9,7 +9,10 @@ public record NodeName(String value) implements Comparable<NodeName> {
         }
     }
 
-    /** A name is one segment of a DCS path, and appears in lines of postgresql.conf. */
+    /**
+     * Whether the text is a valid node name. A slash is forbidden because the name is one segment of a DCS path, and
+     * control characters because the name is written to postgresql.conf.
+     */
     public static boolean isValid(String text) {
         for (int i = 0; i < text.length(); i++) {
             if (text.charAt(i) == '/' || Character.isISOControl(text.charAt(i))) {
@@ -19,7 +22,10 @@ public record NodeName(String value) implements Comparable<NodeName> {
         return !text.isEmpty();
     }
 
-    /** Makes a name of a description that is not empty, such as the address of a server outside the cluster. */
+    /**
+     * Turns any non-empty text, such as the address of a server outside the cluster, into a valid name by replacing the
+     * forbidden characters.
+     */
     public static NodeName describing(String text) {
         return new NodeName(text.replaceAll("[/\\p{Cc}]", "_"));
     }

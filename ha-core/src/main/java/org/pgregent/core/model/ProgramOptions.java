@@ -8,7 +8,10 @@ import java.util.Set;
 /** The user's options for a program, without leading dashes, and an error message for each refused option. */
 public record ProgramOptions(List<String> accepted, List<String> refused) {
 
-    /** A null makes an option a flag. These would then fail every run, or take the next option as their value. */
+    /**
+     * The options that require a value. An option set to null is normally passed as a bare flag. With these options,
+     * the program would then fail, or take the next option as the value.
+     */
     private static final Set<String> NEED_A_VALUE = Set.of(
             "checkpoint",
             "config-file",

@@ -3,8 +3,8 @@ package org.pgregent.core.model;
 import java.util.List;
 
 /**
- * An agent's answer to the question which recoveries it knows of. Only the proofs of its notices can be verified, so
- * the other fields serve only for diagnostics.
+ * An agent's report of the runs of {@code regent recover} that it knows of. Only the notices are signed, so the other
+ * fields are used only for diagnostics.
  */
 public record RecoveryReport(String scope, NodeName name, State state, List<RecoveryNotice> notices) {
 
@@ -13,7 +13,7 @@ public record RecoveryReport(String scope, NodeName name, State state, List<Reco
         /** A recovery has removed the node, but its PostgreSQL has not stopped yet. */
         STOPPING,
         STOPPED,
-        /** The agent answers, but is too old to know of recoveries. */
+        /** The agent answers, but its version of pgregent is too old to report recoveries. */
         UNSUPPORTED
     }
 

@@ -21,10 +21,10 @@ public record RecoveryView(
     public static final RecoveryView NONE = new RecoveryView(true, Optional.empty(), List.of(), Map.of());
 
     public enum Returned {
-        /** The machine reports a recovery of its own. */
+        /** {@code regent recover} was also run on the removed machine. */
         RECOVERED_TOO,
         RUNNING,
-        /** The agent is too old to obey a notice. */
+        /** The machine's version of pgregent is too old to stop PostgreSQL when a recovery has removed it. */
         CANNOT_STOP,
         STOPPED
     }

@@ -14,7 +14,10 @@ public record StandbyCluster(Map<String, Object> section) {
 
     public static final String KEY = "standby_cluster";
 
-    /** A pgregent-specific key for the timeline whose commits an operator has agreed to lose in the demotion. */
+    /**
+     * A pgregent-specific setting. It names the timeline whose commits an operator agreed to lose when this cluster was
+     * demoted to a standby cluster.
+     */
     public static final String DISCARD_TIMELINE = "regent_discard_timeline";
 
     /** Returns the section if it names a source of WAL. Otherwise the cluster is not a standby cluster. */

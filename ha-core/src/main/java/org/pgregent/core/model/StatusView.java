@@ -31,8 +31,9 @@ public final class StatusView {
     public static final String CATALOG_XMIN = "regent_catalog_xmin";
 
     /**
-     * A pgregent-specific field for the {@link Floors}. It repeats optime, so that it lapses when Patroni writes this
-     * key, which on Kubernetes leaves the field in place.
+     * A pgregent-specific field for the {@link Floors}. It contains a copy of optime, and is ignored if that copy
+     * differs from the key's optime. This detects stale floors on Kubernetes, where Patroni updates optime but leaves
+     * this field in place.
      */
     public static final String FLOORS = "regent_floors";
 

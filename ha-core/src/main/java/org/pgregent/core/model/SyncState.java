@@ -50,7 +50,8 @@ public record SyncState(
     }
 
     /**
-     * Returns the highest LSN that the required standbys have flushed. Of two senders with one name, the lower counts.
+     * Returns the highest LSN that the required number of standbys have flushed. If two WAL senders have the same
+     * standby name, the lower of their positions counts.
      */
     public Lsn flushedByStandbys() {
         return names.standbys().stream()

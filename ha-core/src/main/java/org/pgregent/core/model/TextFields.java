@@ -14,13 +14,14 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * The fields of a stored object whose values are all strings. A reader takes the fields that it knows, which leaves
- * those of a later version. An invalid value causes an {@link IllegalArgumentException} that names it.
+ * The fields of a stored object whose values are all strings. Reading a field removes it, so the fields that remain at
+ * the end are those that a later version of pgregent has added. An invalid value causes an {@link
+ * IllegalArgumentException} that names the field.
  */
 final class TextFields {
     static final String FORMAT = "format";
 
-    /** No name of a node or of a slot contains this character. */
+    /** Separates the items of a list. No node name or slot name contains this character. */
     private static final String SEPARATOR = "/";
 
     private final SortedMap<String, Object> fields = new TreeMap<>();
@@ -29,7 +30,10 @@ final class TextFields {
         json.forEach((name, value) -> fields.put(String.valueOf(name), value));
     }
 
-    /** The first version did not write its number. */
+    /**
+     * Throws unless the object has the format number {@code known}. A missing number means 1, because the first version
+     * of pgregent wrote none.
+     */
     void requireFormat(long known) {
         long found = take(FORMAT, Long::valueOf).orElse(1L);
         if (found != known) {
@@ -72,7 +76,7 @@ final class TextFields {
         }
     }
 
-    /** False is left out, because the first version takes any value for true. */
+    /** A false flag is omitted, because the first version of pgregent reads any value, even "false", as true. */
     void putFlag(String name, boolean value) {
         if (value) {
             put(name, true);

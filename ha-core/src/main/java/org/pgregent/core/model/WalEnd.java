@@ -17,13 +17,15 @@ public record WalEnd(Timeline timeline, Lsn position) {
     }
 
     /**
-     * Whether this WAL, whose timeline has the given history, contains the other. Without a history, that is assumed.
+     * Whether the WAL that ends here includes all WAL up to {@code other}. If {@code other} is on an earlier timeline,
+     * this timeline's {@code history} decides; with an empty history, the result is true.
      */
     public boolean contains(WalEnd other, List<HistoryLine> history) {
         if (!other.timeline.isBefore(timeline)) {
             return !other.isAheadOf(this);
         }
-        // If the history skips the other's timeline, the line before it says where the two have parted.
+        // Find the last history line at or before the other timeline. If that line is for an earlier timeline, this WAL
+        // branched off without ever being on the other timeline.
         return history.stream()
                 .filter(line -> !other.timeline.isBefore(line.timeline()))
                 .reduce((earlier, later) -> later)

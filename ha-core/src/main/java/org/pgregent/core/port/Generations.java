@@ -6,19 +6,22 @@ import org.pgregent.core.model.Generation;
 import org.pgregent.core.model.GenerationView;
 
 /**
- * Prepares and installs the data of a new {@link Generation}. It has its own thread, because a primary keeps serving
- * during most of that.
+ * Prepares and installs the data of a new {@link Generation}. The work runs on a separate thread, because the primary
+ * keeps serving clients during most of it.
  */
 public interface Generations {
-    /** Returns quickly. Called in every HA cycle. */
+    /** Returns this node's generation and its latest step. Every HA cycle calls this, so it must return quickly. */
     GenerationView observe();
 
     /**
-     * Cancels the running step and starts this one, whose end wakes the HA loop. It does not block, and delays the
-     * repetition of a failed step.
+     * Cancels the running step and starts the given one in the background. The HA loop is woken when the step finishes.
+     * A step that has failed is repeated only after a delay.
      */
     void begin(GenerationView.Step step, long change, ClusterView cluster);
 
-    /** Selects the programs for the next clone, and keeps it from using a backup of an earlier generation. */
+    /**
+     * Selects the PostgreSQL binaries for the next clone, and prevents that clone from using a backup of an earlier
+     * generation.
+     */
     void beforeClone(Optional<Generation> generation);
 }

@@ -11,7 +11,7 @@ import org.pgregent.core.model.SystemId;
 /** The client for the REST APIs of the other members. */
 public interface Peers {
 
-    /** An answer with another system identifier than {@code system} counts as none. */
+    /** A member to query. If it reports a system identifier other than {@code system}, its answer is ignored. */
     record Peer(NodeName name, String apiUrl, Optional<SystemId> system) {
         public Peer(NodeName name, String apiUrl) {
             this(name, apiUrl, Optional.empty());

@@ -51,7 +51,7 @@ public interface Postgres {
     void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Duration timeout)
             throws PostgresException, InterruptedException;
 
-    /** Does the same, but the standby does not follow a timeline after the given one until its next start. */
+    /** Starts a standby that follows no timeline later than {@code last} until it is restarted. */
     void startReplica(PostgresSettings settings, Optional<Upstream> upstream, Timeline last, Duration timeout)
             throws PostgresException, InterruptedException;
 
@@ -83,7 +83,7 @@ public interface Postgres {
     /** Records, outside the data directory, which cluster this node belongs to. */
     void recordCluster(String cluster) throws PostgresException;
 
-    /** Returns the text last given to {@link #saveEvidence}, even before a restart. */
+    /** Returns the text last given to {@link #saveEvidence}. The text survives a restart of the agent. */
     Optional<String> savedEvidence();
 
     /** Saves the text outside the data directory. Returns at once, because the disk may hang; a failure is logged. */
@@ -105,7 +105,8 @@ public interface Postgres {
             throws PostgresException, InterruptedException;
 
     /**
-     * Whether the WAL that the leader lacks has any of these commits. WAL that cannot be read is assumed to have them.
+     * Whether the part of this node's WAL that the leader lacks contains any of the {@code kept} commits. Returns true
+     * if that WAL cannot be read.
      */
     boolean hasCommitsBeyond(PostgresSettings settings, Upstream leader, KeptCommits kept, Duration timeout)
             throws PostgresException, InterruptedException;

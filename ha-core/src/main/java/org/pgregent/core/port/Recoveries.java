@@ -21,12 +21,15 @@ public interface Recoveries {
     /** Whether this node knows that its quorum has removed the server with this ID. Reads from the disk. */
     boolean hasLeftQuorum(int serverId);
 
-    /** Returns the notice that an earlier agent has saved. Does not block. */
+    /** Returns the notice of this node's removal, if one was saved before the agent restarted. Does not block. */
     Optional<RecoveryNotice> savedRemoval();
 
     /** Blocks until the notice is on disk. */
     void saveRemoval(RecoveryNotice notice) throws IOException;
 
-    /** Returns at once. {@code done} is called once, on any thread, at the latest shortly after the timeout. */
+    /**
+     * Asks another agent for its report, without blocking. {@code done} is called once, on any thread, at the latest
+     * shortly after the timeout.
+     */
     void query(String apiUrl, Duration timeout, Consumer<Optional<RecoveryReport>> done);
 }

@@ -73,7 +73,10 @@ public record Candidate(
                 List.of());
     }
 
-    /** The position in a member key may be older than the floor. */
+    /**
+     * Builds a candidate from its member key. The position in that key may be outdated, so {@code reach} is left empty,
+     * and the candidate is not refused for being below the floor.
+     */
     public static Candidate of(MemberView member) {
         return new Candidate(
                 member.name(),

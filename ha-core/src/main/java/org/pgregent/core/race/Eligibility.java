@@ -19,12 +19,17 @@ public final class Eligibility {
         return checkPromotable(candidate).or(() -> checkCommits(candidate, cluster, settings));
     }
 
-    /** Answers whether the node can be promoted. No request waives this. */
+    /**
+     * Returns why the node cannot be promoted, if anything prevents it. Even a manual failover must pass this check.
+     */
     public static Optional<Objection> checkPromotable(Candidate candidate) {
         return checkAvailability(candidate).or(() -> checkPosition(candidate));
     }
 
-    /** Answers whether the node has the acknowledged commits, as far as that needs no votes. */
+    /**
+     * Returns an objection if the node may lack acknowledged commits. Only the checks that need no answers from other
+     * members are made here.
+     */
     static Optional<Objection> checkCommits(Candidate candidate, ClusterView cluster, Settings settings) {
         return checkSynchronous(candidate, cluster, settings)
                 .or(() -> checkTimeline(candidate, cluster, settings))
@@ -32,7 +37,10 @@ public final class Eligibility {
                 .or(() -> checkLag(candidate, cluster, settings));
     }
 
-    /** Refuses a node below the floor. Only a restored disk or damaged WAL lets such a node pass the other checks. */
+    /**
+     * Refuses a node whose WAL ends before the floor, the published position up to which commits were acknowledged. The
+     * other checks miss such a node only if its disk was restored or its WAL is damaged.
+     */
     static Optional<Objection> checkFloor(Candidate candidate, ClusterView cluster, Settings settings) {
         return cluster.floor(settings)
                 .filter(floor -> candidate.lacks(floor, cluster))
@@ -83,7 +91,10 @@ public final class Eligibility {
                         "a new clone that has not caught up yet"));
     }
 
-    /** Members of the /sync key skip the lag and timeline checks: the votes and the floor are stricter. */
+    /**
+     * Whether the /sync key lists the candidate. Such a candidate skips the lag and timeline checks, because the
+     * comparison with the other members and {@link #checkFloor} are stricter.
+     */
     private static boolean isSynchronous(Candidate candidate, ClusterView cluster, Settings settings) {
         return cluster.bindingSync(settings)
                 .filter(sync -> sync.isMember(candidate.name()))

@@ -42,8 +42,9 @@ public final class FormerPrimary {
     }
 
     /**
-     * Returns those that the election must query. A lost machine would delay it by a timeout, so a member that has
-     * just been found silent is left out, unless this standby is still connected to it.
+     * Returns the members without a member key that the election must query. A member that has recently failed to
+     * answer is skipped, because it would delay the election by a timeout. While there is no leader, it is queried
+     * anyway if this standby is still connected to it or the cluster is paused.
      */
     static List<NodeName> toQueryWithoutMemberKey(Situation s) {
         Duration ttl = s.settings().ttl();

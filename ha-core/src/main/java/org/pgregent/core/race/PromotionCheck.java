@@ -53,7 +53,8 @@ public final class PromotionCheck {
     }
 
     /**
-     * A standby that has exited during its promotion reports too little WAL at first, so its earlier position counts.
+     * Describes this node as a candidate. If an earlier check has recorded the end of its WAL, that position is used,
+     * because a standby that exited during its promotion reports too little WAL after it restarts.
      */
     private static Candidate me(Situation s) {
         return s.memory()
@@ -64,7 +65,10 @@ public final class PromotionCheck {
                 .orElseGet(() -> Candidate.of(s.node()));
     }
 
-    /** A switchover requires all WAL, which replaces the limit on the lag. */
+    /**
+     * Checks that this node has the required commits. If the promotion was requested, the limit on the lag is ignored,
+     * because a switchover requires all WAL anyway.
+     */
     private static Optional<Objection> checkCommits(Situation s, Candidate me, boolean requested) {
         return Eligibility.checkCommits(me, s.cluster(), s.settings())
                 .filter(objection -> !requested || objection.clause() != Objection.Clause.LAGGING);
@@ -92,7 +96,10 @@ public final class PromotionCheck {
         return FormerPrimary.mayComeBack(s).or(() -> FormerPrimary.stillSendsWal(s));
     }
 
-    /** Votes count only from when this node has the leader key, because until then another primary may commit more. */
+    /**
+     * Returns the time from which the other members' answers count. If this node has the leader key and needs votes,
+     * only answers since it acquired the key count, because until then another primary could still commit.
+     */
     private static long answersSince(Situation s) {
         if (!s.iLead()) {
             return s.memory().dcs().leaderlessSince().orElse(s.now().monotonicNanos());
@@ -105,7 +112,8 @@ public final class PromotionCheck {
     }
 
     /**
-     * Whether only a failover request lets this node win in synchronous mode. Requires a verdict of {@link #evaluate}.
+     * Whether this node may lack synchronous commits, so that it can win only through a failover request. Call this
+     * only after {@link #evaluate} has reached a verdict.
      */
     public static boolean mayLackCommits(Situation s) {
         if (!s.settings().sync().isOn()) {
@@ -115,7 +123,10 @@ public final class PromotionCheck {
                 || Votes.checkQuorum(s).isPresent();
     }
 
-    /** Names the standby that has the most of the acknowledged commits that the candidate of a failover may lack. */
+    /**
+     * Rejects the candidate of a failover if another standby has acknowledged commits that the candidate lacks. The
+     * verdict names the standby to promote instead.
+     */
     private static Optional<Verdict> betterCandidate(Situation s, Candidate me) {
         if (s.isForcedCandidate() || !mayLackCommits(s)) {
             return Optional.empty();
@@ -161,8 +172,9 @@ public final class PromotionCheck {
     }
 
     /**
-     * Checks this leader before its stopped primary starts again. The leader key excludes another primary, but the disk
-     * may have returned to an earlier state. After a start of the agent the members are asked once.
+     * Checks this leader before its stopped primary starts again. The leader key rules out another primary, but this
+     * node's disk may have been reverted, to a snapshot for example. To detect that, the members are queried once after
+     * the agent has started.
      */
     public static Verdict beforeRestart(Situation s) {
         Optional<WalEnd> end = s.postgres().wal().disk().end();
@@ -182,7 +194,10 @@ public final class PromotionCheck {
                         : Race.requireResponses(s, s.memory().startedNanos(), ANSWERS_SOON));
     }
 
-    /** The leader key is no proof if the DCS has returned to a time when this node was the leader. */
+    /**
+     * Looks for evidence that another node became the primary after this one. Holding the leader key does not rule that
+     * out, because the DCS may have been restored to a time when this node was the leader.
+     */
     private static Optional<String> laterPrimary(Situation s, WalEnd end) {
         Optional<Timeline> known = s.cluster().timeline();
         if (s.cluster().outdated() && known.isPresent() && end.timeline().isBefore(known.get())) {
@@ -199,14 +214,20 @@ public final class PromotionCheck {
                         .formatted(end, answer.name()));
     }
 
-    /** The timelines of a machine that {@code regent recover} has removed belong to an abandoned history. */
+    /**
+     * Whether the member is on a later timeline than this node. A machine that {@code regent recover} has removed does
+     * not count, because the cluster has abandoned that machine's timelines.
+     */
     private static boolean isOnLaterTimeline(Situation s, PeerAnswer answer, WalEnd end) {
         boolean removed = s.node().membership().recovery().returned().containsKey(answer.name())
                 && s.cluster().member(answer.name()).isEmpty();
         return !removed && answer.timeline().filter(end.timeline()::isBefore).isPresent();
     }
 
-    /** Returns the reason if this running primary has lost WAL that it had published. */
+    /**
+     * Checks that this running primary still has the WAL up to the position that it published in the DCS. If not,
+     * returns a description of the loss.
+     */
     public static Optional<String> checkRunningPrimary(Situation s) {
         if (s.walEnd().isEmpty() || !s.postgres().isPrimary()) {
             return Optional.empty();
@@ -241,12 +262,16 @@ public final class PromotionCheck {
         Candidate me = Candidate.of(s.node(), Optional.of(end.timeline()), Optional.of(end.position()));
         return s.cluster()
                 .floor(s.settings())
-                // Whether this timeline has the commits of earlier ones was decided when its first floor was published.
+                // A floor is a WAL position that a primary must have reached. Once this timeline has its own floor,
+                // those of earlier timelines are ignored: they were checked before it was published.
                 .filter(floor -> published(s, end).isEmpty() || floor.timeline().equals(end.timeline()))
                 .filter(floor -> me.lacks(floor, s.cluster()));
     }
 
-    /** In asynchronous mode, a primary may be as far behind its own published position as a standby. */
+    /**
+     * In asynchronous mode, returns the WAL position that this primary has published, if its WAL now ends more than
+     * maximum_lag_on_failover before that position. The same limit applies to a standby.
+     */
     private static Optional<WalEnd> publishedBeyondMaximumLag(Situation s, WalEnd end) {
         if (s.settings().sync().isOn()) {
             return Optional.empty();
@@ -285,7 +310,10 @@ public final class PromotionCheck {
                 () -> Race.requireResponses(s, since, Duration.ofMillis(200)));
     }
 
-    /** Predicts the verdict of another member. {@code leaderVotes}: this node will vote for it. */
+    /**
+     * Predicts whether another member would pass the check. {@code leaderVotes} says whether this node will vote for
+     * that member.
+     */
     public static boolean wouldPass(Situation s, PeerAnswer member, boolean leaderVotes) {
         return !member.writable()
                 && Eligibility.objection(Candidate.of(member), s.cluster(), s.settings())
@@ -307,8 +335,8 @@ public final class PromotionCheck {
     }
 
     /**
-     * Returns the floors that this node publishes with its promotion. They include the loss that an operator has
-     * accepted.
+     * Returns the floors (the WAL positions that a new primary must have reached) to publish with this node's
+     * promotion. If an operator has accepted a loss of commits, the result records that.
      */
     public static Floors floorsFor(Situation s, Timeline next) {
         Candidate me = me(s);

@@ -54,14 +54,17 @@ public final class Race {
         if (nodes.isEmpty() || allResponded) {
             return Optional.empty();
         }
-        // The answers to a query from before that time would not count, so there is no point in waiting for them.
+        // A pending query is awaited only if it was sent at or after 'since', because older answers do not count.
         return Optional.of(
                 s.node().peers().pending() && s.node().peers().queriedNanos().orElseThrow() - since >= 0
                         ? new Verdict.Wait("waiting for the other members' answers to the status query", atMost)
                         : new Verdict.QueryMembers(nodes));
     }
 
-    /** The former leader of a switchover does not count once this node has all WAL that it has published. */
+    /**
+     * Returns why this node must leave the promotion to another member, if it must. In a switchover, the former leader
+     * is ignored once this node has reached the WAL position which that leader published.
+     */
     static Optional<String> reasonToYield(Situation s, WalEnd own) {
         List<NodeName> others = others(s);
         Optional<FailoverRequest> switchover = s.dueRequest()

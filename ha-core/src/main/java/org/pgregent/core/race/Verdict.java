@@ -12,7 +12,10 @@ public sealed interface Verdict {
 
     record Wait(String reason, Duration atMost) implements Verdict {}
 
-    /** {@code instead} is the standby that must replace the candidate of a failover. */
+    /**
+     * This node must not become the primary. If it is the candidate of a failover, {@code instead} may name a standby
+     * to promote in its place.
+     */
     record Lost(String reason, Optional<NodeName> instead) implements Verdict {
         public Lost(String reason) {
             this(reason, Optional.empty());

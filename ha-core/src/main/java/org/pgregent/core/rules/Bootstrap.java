@@ -218,7 +218,7 @@ final class Bootstrap {
             return s.waitBecause("waiting for leader %s to be up before cloning".formatted(leader), SOON);
         }
         if (s.cluster().config().isEmpty()) {
-            // The standby would start with default parameters, and need a restart at once.
+            // Without the /config key, the standby would start with default parameters, and need a restart at once.
             return s.waitBecause(
                     "waiting for leader %s to write the config key before cloning".formatted(leader), SOON);
         }

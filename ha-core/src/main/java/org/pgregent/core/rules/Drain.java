@@ -102,8 +102,8 @@ final class Drain {
                         || waited.compareTo(s.node().clients().drainTimeout()) < 0)) {
             return List.of("PostgreSQL did not list its sessions");
         }
-        // An agent that has not even seen the key in all that time is lost, although its member key has not expired
-        // yet.
+        // After the drain timeout, ignore the poolers of agents that have not even seen the drain request. Such an
+        // agent is presumed dead, although its member key has not expired yet.
         boolean overdue = waited.compareTo(s.node().clients().drainTimeout()) >= 0;
         List<NodeName> poolers = undrainedPoolers(s, key).stream()
                 .filter(name -> !overdue

@@ -25,8 +25,8 @@ import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
 /**
- * Handles a failover request while the leader's PostgreSQL is down, in crash recovery, or hanging, and one that accepts
- * the loss of commits. Neither waits until the candidate has all WAL.
+ * Handles a failover request in two cases: the leader's PostgreSQL is down, in crash recovery or hanging; or the
+ * request accepts the loss of commits. In both cases, the leader does not wait until the candidate has all WAL.
  */
 final class FailoverWithoutPrimary {
 
@@ -66,7 +66,8 @@ final class FailoverWithoutPrimary {
             return Handover.queryMembers(s, request, Race.others(s));
         }
         PeerAnswer answer = Successor.answer(s, candidates.get(0));
-        // A node that has kept its commits starts PostgreSQL only for this request.
+        // A candidate with commits that the leader lacks keeps PostgreSQL stopped until this request arrives, so give
+        // it time to start.
         if (isForced(s)
                 && !answer.reachable()
                 && s.now().since(requested.orElseThrow()).compareTo(s.settings().startTimeout()) < 0
@@ -105,7 +106,10 @@ final class FailoverWithoutPrimary {
                                         : ": PostgreSQL does not accept writes: stopping it in immediate mode"));
     }
 
-    /** In maintenance mode and in a standby cluster, such a request is an ordinary failover. */
+    /**
+     * Whether this leader must carry out a failover request that accepts the loss of commits. In maintenance mode and
+     * in a standby cluster, such a request is treated as an ordinary failover.
+     */
     static boolean isForced(Situation s) {
         return s.iLead()
                 && !s.paused()
@@ -116,7 +120,10 @@ final class FailoverWithoutPrimary {
                         .isPresent();
     }
 
-    /** Whether no standby is known to have the synchronous commits. One that has more replaces the candidate. */
+    /**
+     * Whether no standby is known to have all synchronous commits. It need not be the candidate that has them, because
+     * a standby with more commits is promoted in the candidate's place.
+     */
     private static boolean mayLoseCommits(Situation s) {
         return s.sync().isPresent()
                 && s.node().peers().answers().stream()

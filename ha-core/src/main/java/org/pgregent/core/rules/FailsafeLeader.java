@@ -67,8 +67,9 @@ final class FailsafeLeader {
     }
 
     /**
-     * An operator can fail over to a node that is not in the /failsafe key. Once that node has taken over the /sync
-     * key, no other can be elected. So it adds itself just before, and stays eligible even if its promotion fails.
+     * Adds this node to the /failsafe key if it is the candidate of a manual failover and is not listed there. This
+     * happens just before it takes over the /sync key, after which no other node can be elected. Being listed keeps
+     * this node eligible even if its promotion fails.
      */
     static Optional<Decision> addCandidate(Situation s) {
         Optional<String> url = s.cluster().member(s.me()).flatMap(MemberView::apiUrl);
@@ -166,7 +167,10 @@ final class FailsafeLeader {
         return allAccepted(s) ? advanceSlots(s).or(() -> s.waitBecause(CONTINUE_AS_LEADER, SOON)) : Optional.empty();
     }
 
-    /** Nothing else frees the WAL of a cascading standby in a DCS outage. There is one attempt after each round. */
+    /**
+     * Advances the slots of cascading standbys, which would otherwise retain WAL throughout a DCS outage. This is
+     * attempted once after each round of POST /failsafe requests.
+     */
     private static Optional<Decision> advanceSlots(Situation s) {
         return s.node()
                 .failsafe()

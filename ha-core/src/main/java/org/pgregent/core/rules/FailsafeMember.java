@@ -33,7 +33,8 @@ final class FailsafeMember {
     }
 
     private static Optional<String> reason(Situation s) {
-        // An unlisted member has made no promise, so only the operator can know that no primary runs in failsafe mode.
+        // A primary in failsafe mode asks only the members in /failsafe, so any other member cannot tell whether one is
+        // running. Such a member may promote only if the operator has requested that while there was no leader.
         boolean vouched = s.isFailoverCandidate() && s.wasRequestedWithoutLeader();
         if (!vouched && s.failsafe().excludes(s.me(), s.cluster(), s.settings())) {
             return Optional.of("this node is not in the /failsafe key");

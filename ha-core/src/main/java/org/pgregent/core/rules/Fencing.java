@@ -51,8 +51,9 @@ final class Fencing {
     }
 
     /**
-     * Ends the shutdown of a primary that has its lease again. Once the shutdown checkpoint is written, the postmaster
-     * waits only for its standbys, and the outage may have been the loss of one of them.
+     * Cuts the primary's shutdown short if the lease has been renewed meanwhile, so that the primary can start again.
+     * After the shutdown checkpoint, the postmaster only waits for its standbys, and one of them may have been lost in
+     * the same outage.
      */
     static Optional<Decision> leaseIsBack(Situation s) {
         if (!s.memory().fencing().mustStop() || !s.node().isRunning(TaskKind.STOP) || !s.iLead() || !s.leaseHasTime()) {

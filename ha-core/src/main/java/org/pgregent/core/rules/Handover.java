@@ -251,7 +251,7 @@ final class Handover {
                     "%s: checking that standbys can connect to %s".formatted(operation, candidate),
                     StopSteps.entering(s, purpose, Phase.CONNECT).withoutFailure(TaskKind.PROBE_UPSTREAM));
         }
-        // Reset the failure counts, so that a rollback has all attempts to start the primary.
+        // Reset the failure counts, so that a rollback gets the full number of attempts to start the primary.
         Memory stopping =
                 StopSteps.entering(s, purpose, Phase.STOP).withoutFailure(TaskKind.STOP, TaskKind.START_PRIMARY);
         return StopSteps.advance(
@@ -312,7 +312,10 @@ final class Handover {
         return HandoverMemory.interrupts(s, stop, interruption) && stop.responseTo(interruption) == Response.ROLL_BACK;
     }
 
-    /** In maintenance mode, no other rule would take over from an abandoned stop, so it is rolled back. */
+    /**
+     * Whether the planned stop is abandoned, rather than rolled back, after PostgreSQL has crashed. In maintenance mode
+     * it is never abandoned, because no other rule would then start PostgreSQL or fail over.
+     */
     private static boolean isAbandonedAfterCrash(Situation s, PlannedStop stop) {
         return stop.responseTo(Interruption.CRASH) == Response.ABANDON && !s.paused();
     }
@@ -355,7 +358,7 @@ final class Handover {
             return s.start(
                     new Action.StopPostgres(false), "switchover: waiting for the shutdown checkpoint to complete");
         }
-        // PostgreSQL cannot cancel a shutdown, so force it to finish. That is a crash.
+        // PostgreSQL cannot cancel a shutdown, so finish it in immediate mode, which counts as a crash.
         return s.start(
                 new Action.StopPostgres(true),
                 "handover: " + why + ": forcing an immediate shutdown",

@@ -195,7 +195,10 @@ final class LeaderKey {
         return isPublished(s, update) ? Optional.empty() : Optional.of(update);
     }
 
-    /** Returns the published floors, with that of this primary's timeline raised. */
+    /**
+     * Returns the floors to publish: for each timeline, the WAL position that a new primary must have reached. The
+     * floor of this primary's timeline is brought up to date.
+     */
     private static Floors floors(Situation s) {
         WalEnd end = s.walEnd().orElseThrow();
         Floors known = s.cluster().wasLedWithoutFloors()
@@ -216,7 +219,9 @@ final class LeaderKey {
                 .trimmed(end.timeline());
     }
 
-    /** Returns a position that every node has which the /sync key allows to win an election, or zero. */
+    /**
+     * Returns a WAL position that any node elected under the /sync key is certain to have, or zero if none is known.
+     */
     private static Lsn synchronousFloor(Situation s, WalEnd end) {
         SyncState state = s.postgres().sync();
         if (s.sync()
@@ -225,7 +230,8 @@ final class LeaderKey {
             return Lsn.ZERO;
         }
         Lsn flushed = state.names().isEmpty() ? end.position() : Lsn.min(state.flushedByStandbys(), end.position());
-        // Only at the end of a page can a flush end inside a record, which a node would not have after a crash.
+        // The position must be the end of a WAL record, because a crash discards a partial record. A flush can stop in
+        // the middle of a record only at a page boundary.
         boolean flushedToEnd =
                 flushed.equals(end.position()) && s.postgres().wal().disk().flushed();
         boolean endsRecord = flushed.bytes() % WAL_PAGE_MIN != 0 || flushedToEnd;
@@ -287,7 +293,7 @@ final class LeaderKey {
         if (timeline == 1 ? recordedHistory.isEmpty() : lines.isEmpty() || endsWith(recordedHistory, lines)) {
             return Optional.empty();
         }
-        // The leader changes before a restore did happen, although the restored data may know nothing of them.
+        // Keep the recorded leader changes from before a restore, even if the restored timeline history differs.
         long first = s.cluster()
                 .generation()
                 .map(generation -> generation.start().timeline().number())

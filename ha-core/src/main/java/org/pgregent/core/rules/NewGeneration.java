@@ -27,10 +27,14 @@ import org.pgregent.core.stop.PlannedStop;
 import org.pgregent.core.stop.Purpose;
 
 /**
- * The rule that takes a node through the stages of a {@link GenerationKey}, as the {@link GenerationPlanner} decides.
+ * The rule that takes a node through a restore or an upgrade, which replaces the cluster's data with a new
+ * "generation". The {@link GenerationKey} records the stage, and the {@link GenerationPlanner} decides what is next.
  */
 record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
-    /** How long one node waits for another's step that normally takes under a second. Nothing is lost by going on. */
+    /**
+     * How long a node waits for a step of another node that normally takes under a second. It is safe to continue
+     * without that step afterwards.
+     */
     private static final Duration PATIENCE = Duration.ofSeconds(10);
 
     static Optional<Decision> decide(Situation s) {
@@ -85,7 +89,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
                 .map(wait -> wait.withRemedy(Remedies.UNREADABLE_GENERATION)));
     }
 
-    /** Applies those later rules that a running primary needs in order to accept writes, or to make way. */
+    /** Applies only those later rules that a running primary needs in order to accept writes or to fail over. */
     private Optional<Decision> keepServing() {
         List<Function<Situation, Optional<Decision>>> rules = new ArrayList<>();
         if (SyncLeader.mayRun(s)) {
@@ -108,7 +112,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return plan.reasonToAbort().flatMap(this::abort);
     }
 
-    /** Completes a move of the data directory, and undoes the work for a change that was not committed. */
+    /**
+     * Completes a move of the data directory, or undoes this node's work for a restore or an upgrade that ended before
+     * its point of no return.
+     */
     private Optional<Decision> settle(Work work) {
         boolean mayBeCommitted = work.change() == key.change() && key.isUndecided();
         boolean wanted =
@@ -191,7 +198,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return enter(key.stoppedAt(checkpoint), Stage.CONVERTING, "the primary has stopped");
     }
 
-    /** This always decides, so no other rule starts or promotes the old data while the change may be committed. */
+    /**
+     * Always returns a decision, so that no later rule starts or promotes the old data while the restore or upgrade may
+     * pass its point of no return.
+     */
     private Optional<Decision> convert() {
         boolean upgrades = key.kind() == Kind.UPGRADE
                 && plan.workOf(s.me())
@@ -225,7 +235,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return await("waiting for the commit");
     }
 
-    /** Returns empty unless this node's data is of an earlier generation. */
+    /** Stops PostgreSQL and replaces its data, if that data is from before the last restore or upgrade. */
     private Optional<Decision> retireData() {
         return plan.isOutdated() ? stop().or(this::replaceData) : Optional.empty();
     }
@@ -252,7 +262,10 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return await("this node's data is of an earlier generation, so it waits for a leader to clone");
     }
 
-    /** No server accepts writes in this stage, and all holders have the same data, so there is nothing to elect. */
+    /**
+     * Lets any node that has the new data take the leader key and reset the DCS keys. No election is needed, because
+     * these nodes have identical data, and no server accepts writes in this stage.
+     */
     private Optional<Decision> resetKeys() {
         Optional<Generation> own = key.generation()
                 .filter(generation -> key.isHolder(s.me())
@@ -281,7 +294,8 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     /**
-     * A standby that fails to connect waits five seconds, so it gets its upstream only when the primary has its slot.
+     * Starts the servers on the new data. A standby is pointed at the primary only after its replication slot exists
+     * there, because PostgreSQL waits five seconds after a failed attempt to connect.
      */
     private Optional<Decision> start() {
         boolean patient = plan.isYoungerThan(PATIENCE);
@@ -310,8 +324,9 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
     }
 
     /**
-     * A standby has the tag nosync until it has restarted for its logical slots. After this stage, the tag would
-     * make commits asynchronous.
+     * Whether the member streams from the primary and, if it is in the /sync key, runs without the tag nosync. A
+     * standby has that tag until it has restarted to load its logical slots. If this stage ended before then, the tag
+     * would make commits asynchronous.
      */
     private boolean hasJoined(MemberView member) {
         boolean isVoter = s.sync().filter(sync -> sync.isVoter(member.name())).isPresent();
@@ -330,7 +345,7 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return Optional.empty();
     }
 
-    /** Lets the coordinator of an aborted change go on as the primary. */
+    /** After an aborted restore or upgrade, lets the node that coordinated it continue as the primary. */
     private Optional<Decision> takeBack() {
         Optional<Phase> phase = ownStop();
         if (phase.isEmpty()) {
@@ -409,9 +424,12 @@ record NewGeneration(Situation s, GenerationPlanner plan, GenerationKey key) {
         return s.then(new Action.BeginStep(step, change), because(why));
     }
 
-    /** Member keys are not watched, so they are polled while clients wait. */
+    /**
+     * Waits for the next HA cycle. The delay is short while clients wait for the database, because a change of another
+     * member's key does not wake the HA loop.
+     */
     private Optional<Decision> await(String what) {
-        // The end of this node's own step wakes the HA loop.
+        // While this node's own step runs, fast polling is not needed: the end of that step wakes the HA loop.
         Optional<Work> work = s.node().generation().work();
         boolean ownStepRuns = work.isPresent() && work.get().state() == State.RUNNING;
         boolean urgent =

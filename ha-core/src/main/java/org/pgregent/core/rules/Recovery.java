@@ -206,11 +206,13 @@ final class Recovery {
     }
 
     /**
-     * The one check before a rewind or a removal. It returns empty only if this node has no commit that should have
-     * survived. A wrong election thus costs a stopped standby, and not the data.
+     * Prevents a rewind or a removal of the data directory that would destroy commits which a failover should have
+     * preserved. Returns empty if it may go ahead. If the wrong node was elected, this standby thus stays stopped, but
+     * keeps its data.
      */
     private static Optional<Decision> keepCommits(Situation s, Upstream leader, Control control) {
-        // Nothing is published about the source. Its failovers are assumed to lose less than two of this site's ttl.
+        // A standby cluster does not know which commits its source cluster had to preserve. It assumes that a failover
+        // there loses only the commits of a short period: twice this cluster's ttl.
         KeptCommits kept = s.inStandbyCluster()
                 ? new KeptCommits(List.of(), Optional.of(s.settings().ttl().multipliedBy(2)))
                 : new KeptCommits(s.cluster().evidence().floors().upTo(control.latestTimeline()), Optional.empty());
@@ -241,8 +243,8 @@ final class Recovery {
     }
 
     /**
-     * Returns the timeline beyond which a standby must not go after a failed start. The archive may have a later one,
-     * from a restore drill for example, on which this node's WAL does not lie.
+     * After a failed start, returns the leader's timeline as the last one that this standby may follow. The archive may
+     * have a later timeline, from a restore drill for example, that does not continue this node's WAL.
      */
     private static Optional<Timeline> lastTimeline(Situation s) {
         return s.leaderMember()
@@ -252,7 +254,10 @@ final class Recovery {
                 .flatMap(MemberView::timeline);
     }
 
-    /** Returns this node's own timeline if it is to be elected with WAL that a later timeline lacks. */
+    /**
+     * Returns this node's own timeline if the node must stay on it for an election, because it may have WAL that a
+     * later timeline lacks.
+     */
     static Optional<Timeline> ownTimeline(Situation s, Control control) {
         return Optional.of(control.latestTimeline())
                 .filter(own -> s.memory().recovery().keepsCommits()

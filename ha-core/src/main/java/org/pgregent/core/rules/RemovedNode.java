@@ -13,8 +13,9 @@ final class RemovedNode {
     private RemovedNode() {}
 
     /**
-     * Always decides on a removed node, so that no other rule starts, rewinds or replaces its data. A leader keeps the
-     * key of the former quorum, because a release would invite a node that does not know of the recovery to take it.
+     * Keeps PostgreSQL stopped on a removed node. There it always returns a decision, so that no other rule starts,
+     * rewinds or replaces the data. The node does not release the leader key in the old quorum, because another node
+     * that does not know of the recovery could take it.
      */
     static Optional<Decision> stayStopped(Situation s) {
         Optional<RecoveryNotice> notice = s.node().membership().recovery().removedBy();
@@ -23,7 +24,8 @@ final class RemovedNode {
         }
         String why = "'regent recover' on %s has continued the cluster without this node"
                 .formatted(notice.get().survivor());
-        // A planned stop may wait for a script while clients write, so it is replaced.
+        // A planned stop that is under way does not suffice, because it may wait for a script while clients still
+        // write. It is replaced with an immediate shutdown.
         boolean stopSuffices = s.memory().fencing().mustStop() || !s.node().mayBeWritable();
         if (s.node().isRunning(TaskKind.STOP) && stopSuffices) {
             return s.waitBecause(why + ": PostgreSQL is stopping", RunningTask.SOON);
@@ -56,8 +58,9 @@ final class RemovedNode {
     }
 
     /**
-     * Lost machines that return together form their former quorum, in which one may still hold the leader key. So
-     * after the start of the agent, nothing becomes a primary until the known members have answered or timed out.
+     * After the agent has started, keeps this node from becoming the primary until the known members have said whether
+     * it was removed, or have timed out. The leader key is no proof, because lost machines that return together form
+     * their old quorum again.
      */
     static Optional<Decision> awaitCheck(Situation s) {
         boolean mayLead = s.iLead() || s.nobodyLeads();

@@ -22,7 +22,10 @@ final class RestartAsLeader {
 
     private static final String RESTORED = "; it may have been restored from a snapshot";
 
-    /** A shorter hang of a network volume is common, and a failover would take as long. */
+    /**
+     * The minimum time that a disk must hang before a failover. Shorter hangs are common on network volumes, and a
+     * failover would not be faster than waiting.
+     */
     private static final Duration STUCK_MIN = Duration.ofSeconds(15);
 
     private RestartAsLeader() {}
@@ -244,7 +247,7 @@ final class RestartAsLeader {
         return s.cluster().timeline().map(control.latestTimeline()::isBefore).orElse(false);
     }
 
-    /** Hands the decision to an election if this node's disk has returned to an earlier state. */
+    /** Releases the leader key, so that an election is held, if this node's disk was reverted to an earlier state. */
     private static Optional<Decision> checkWal(Situation s) {
         Verdict verdict = PromotionCheck.beforeRestart(s);
         String why = "not starting as primary before the members have reported their WAL positions";
@@ -258,7 +261,7 @@ final class RestartAsLeader {
                 : Optional.empty();
     }
 
-    /** Stops a primary that was started from, or has returned to, an earlier state of its disk. */
+    /** Stops a running primary whose disk was reverted to an earlier state, before or after the server started. */
     static Optional<Decision> stopRestoredPrimary(Situation s) {
         return PromotionCheck.checkRunningPrimary(s)
                 .filter(why -> s.cluster().systemId().isPresent())
@@ -267,8 +270,8 @@ final class RestartAsLeader {
     }
 
     /**
-     * Fails over from a primary that answers queries but cannot write WAL. Its processes may be unable to exit, so the
-     * lease is left to expire unless they do.
+     * Fails over from a primary that answers queries but cannot write WAL. If the hung disk keeps its processes from
+     * exiting, the leader key is not released, and the failover waits until the lease expires.
      */
     static Optional<Decision> diskHangs(Situation s) {
         Duration limit = Collections.max(List.of(s.settings().primaryStartTimeout(), STUCK_MIN));

@@ -100,8 +100,9 @@ final class RunningTask {
     }
 
     /**
-     * After one ttl, the later rules run despite a task that hangs while PostgreSQL is down, so that the leader key can
-     * be released, and despite a checkpoint that delays a requested failover.
+     * Whether a task has run for longer than ttl and must no longer block the later rules. This applies to a task that
+     * hangs while the leader's PostgreSQL is down, so that the leader key can be released. It also applies to a
+     * checkpoint that delays a requested failover.
      */
     private static boolean isOverdue(Situation s, TaskView task) {
         boolean hangs =

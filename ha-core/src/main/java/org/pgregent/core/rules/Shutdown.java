@@ -106,7 +106,7 @@ final class Shutdown {
     private static Optional<Decision> stop(Situation s) {
         int failed = s.failures(TaskKind.STOP);
         if (failed >= PURPOSE.stopAttempts()) {
-            // The guard has to kill PostgreSQL.
+            // The agent gives up. The guard will kill a primary that is still running before the lease expires.
             return s.then(
                     new Action.Exit(0, "PostgreSQL shutdown failed, leader key not removed."),
                     "agent shutdown: exiting although PostgreSQL could not be stopped" + s.lastFailure(TaskKind.STOP));
@@ -187,11 +187,12 @@ final class Shutdown {
                 waited -> withoutSuccessor(s, candidates, control.get().checkpoint(), waited));
     }
 
-    /** Ends the wait for a member with all WAL, if it has lasted long enough. */
+    /** Stops waiting for a member to receive all WAL, once the wait has lasted long enough. */
     private static Optional<Decision> withoutSuccessor(
             Situation s, List<NodeName> candidates, Lsn end, Duration waited) {
         boolean stopping = s.node().isRunning(TaskKind.STOP);
-        // Without synchronous mode, the next leader would lack the same WAL after the lease has expired.
+        // In asynchronous mode, a member that lags slightly may take over now. Waiting for the lease to expire would
+        // not give it the missing WAL.
         boolean answeredAfterStop = !stopping
                 && s.node()
                         .peers()

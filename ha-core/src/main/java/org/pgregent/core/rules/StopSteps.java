@@ -55,7 +55,7 @@ final class StopSteps {
 
     private StopSteps() {}
 
-    /** Returns the step that follows the phase that was reached, up to the stop of PostgreSQL. */
+    /** Returns the next step after the phase {@code reached}. The last step that it returns stops PostgreSQL. */
     static Optional<Decision> advance(Situation s, Order order, Optional<Phase> reached) {
         Optional<Decision> step =
                 switch (reached.orElse(Phase.CONNECT)) {
@@ -167,7 +167,7 @@ final class StopSteps {
         return s.plannedStop().filter(stop -> stop.phase() == Phase.CONFIRM).map(PlannedStop::sinceNanos);
     }
 
-    /** A shutdown cannot be canceled, so one that is under way is made to finish first. */
+    /** Rolls the handover back. A shutdown cannot be canceled, so PostgreSQL is first stopped completely. */
     static Optional<Decision> rollBack(Situation s, String why) {
         Memory next = entering(s, s.plannedStop().orElseThrow().purpose(), Phase.TAKE_BACK);
         String because = "rolling back the handover: " + why;

@@ -77,8 +77,8 @@ final class SyncStandby {
 
     /**
      * Delays a requested stop until the leader has removed this standby from the /sync key, so that commits do not wait
-     * for a stopped standby. Meanwhile the member key carries the tag nosync. While a generation starts, the leader
-     * waits for this standby instead.
+     * for a stopped standby. Meanwhile the member key carries the tag nosync. There is no delay while the cluster
+     * starts after a restore or an upgrade, because the leader then waits for this standby.
      */
     static Optional<Decision> awaitRelease(Situation s, Memory next) {
         boolean needed = s.sync().filter(sync -> sync.isVoter(s.me())).isPresent()

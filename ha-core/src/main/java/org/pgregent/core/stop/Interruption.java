@@ -19,14 +19,17 @@ public enum Interruption {
     /** What a planned stop does about an interruption. */
     public enum Response {
         CONTINUE,
-        /** It continues in the same phase, with the purpose {@link Purpose#AGENT_SHUTDOWN}. */
+        /** The planned stop continues in the same phase, but its purpose becomes {@link Purpose#AGENT_SHUTDOWN}. */
         TAKE_OVER,
         ROLL_BACK,
-        /** It is forgotten, and the other rules deal with PostgreSQL as it is. */
+        /** The planned stop is dropped, and the other rules deal with PostgreSQL in its current state. */
         ABANDON
     }
 
-    /** The columns are the constants of this enum. A dash marks what cannot happen. */
+    /**
+     * The {@link Response} to each interruption (columns) for each purpose and phase (rows). A dash marks a combination
+     * that cannot occur.
+     */
     public static final String TABLE = """
             Purpose         Phases                    AGENT_SHUTDOWN  LOST_DCS  LOST_KEY  WITHDRAWN  PAUSE      CRASH
             SWITCHOVER      CONNECT,CHECKPOINT,DRAIN  TAKE_OVER       CONTINUE  ABANDON   ABANDON    ABANDON    CONTINUE

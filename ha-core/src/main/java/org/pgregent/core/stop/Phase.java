@@ -1,6 +1,6 @@
 package org.pgregent.core.stop;
 
-/** The steps of a planned stop, in sequence. One that is rolled back ends with {@link #TAKE_BACK}. */
+/** The steps of a planned stop, in sequence. A stop that is rolled back ends with {@link #TAKE_BACK}. */
 public enum Phase {
     /** The leader tests a connection to the address that the candidate has published. */
     CONNECT,

@@ -9,22 +9,28 @@ public enum Purpose {
      * A restore or an upgrade. The primary starts again in {@link Phase#TAKE_BACK}, with the old or the new data.
      */
     NEW_GENERATION(Checkpoint.ONLY_FOR_A_DRAIN, Drain.REFUSES, 1),
-    /** One task stops and starts PostgreSQL, also on a standby, so {@code RestartMemory} tracks its progress. */
+    /**
+     * A restart of PostgreSQL. It runs as a single task, and on standbys too, so its progress is tracked in
+     * {@code RestartMemory} instead of a {@link PlannedStop}.
+     */
     RESTART(Checkpoint.ATTEMPTED, Drain.REFUSES, 1),
     /** The cluster becomes a standby cluster. There is only the stop, so there is no progress to track. */
     DEMOTION(Checkpoint.NONE, Drain.NONE, 10);
 
     /** Whether a checkpoint runs while clients are still served, which shortens the shutdown checkpoint. */
     public enum Checkpoint {
-        /** Its failure cancels the stop, because the shutdown checkpoint would fail too. */
+        /** If the checkpoint fails, the stop is canceled, because the shutdown checkpoint would fail too. */
         REQUIRED,
         ATTEMPTED,
-        /** It runs only if clients will be held, and is awaited only for some seconds. */
+        /** The checkpoint runs only if clients will be drained, and the stop waits only some seconds for it. */
         ONLY_FOR_A_DRAIN,
         NONE
     }
 
-    /** What happens if clients are still in the way after {@code regent.drain_timeout}. */
+    /**
+     * Whether the stop is refused, or proceeds with a warning, if the clients are not drained within
+     * {@code regent.drain_timeout}. {@code NONE} skips the drain.
+     */
     public enum Drain {
         REFUSES,
         WARNS,

@@ -52,8 +52,9 @@ public final class ConnectionLimit<C> {
     }
 
     /**
-     * Counts the connection. At the limit, it is refused unless another source has at least two connections more than
-     * its own. This suits clients that reconnect at once, which would otherwise displace each other without end.
+     * Adds the connection, but may refuse it, unlike {@link #add}. At the limit, it is accepted only if another source
+     * has at least two more connections than the new connection's source. Use this for clients that reconnect at once,
+     * which would otherwise displace each other endlessly.
      *
      * @return false if the connection is refused
      */
@@ -103,7 +104,10 @@ public final class ConnectionLimit<C> {
         return counts.getOrDefault(group(origin, known), 0) - (known.contains(origin.address) ? RESERVED : 0);
     }
 
-    /** A member is counted apart from its IPv6 network, which it may share with an attacker. */
+    /**
+     * Returns the key under which a connection is counted. A cluster member is counted by its exact address, because it
+     * may share its IPv6 network with an attacker.
+     */
     private static Object group(Origin origin, Set<InetAddress> members) {
         return members.contains(origin.address) ? origin.address : origin.source;
     }

@@ -31,10 +31,16 @@ public final class Handshakes {
     private final Supplier<Set<InetAddress>> members;
     private final ConnectionLimit<Closeable> limit;
 
-    /** A TLS handshake costs milliseconds of processor time, which the agent needs to renew its lease. */
+    /**
+     * Limits the rate of handshakes from addresses outside the cluster. Each TLS handshake costs milliseconds of CPU
+     * time, so a flood could keep the agent from renewing its lease.
+     */
     private final RateLimit strangers = new RateLimit(20, 100, Duration.ofSeconds(1));
 
-    /** A source's first attempts have a rate of their own, so that a few busy sources cannot lock out all others. */
+    /**
+     * A separate allowance for each source's first attempts in a second, so that a few busy sources cannot lock out all
+     * others.
+     */
     private final RateLimit firstAttempts = new RateLimit(2, 200, Duration.ofSeconds(1));
 
     /** Bounds the threads, including those whose connection was displaced and which have not exited yet. */
@@ -53,10 +59,11 @@ public final class Handshakes {
     }
 
     /**
-     * Counts a connection that authenticates without a thread, and closes it unless it does so in time.
+     * Registers a connection whose handshake the caller performs itself. The connection is closed unless it
+     * authenticates before the deadline.
      *
-     * @return the future to complete when the connection has authenticated or is closed; already done if the connection
-     *     was refused
+     * @return a future that the caller must complete when the connection has authenticated or is closed; already done
+     *     if the connection was refused
      */
     public CompletableFuture<Void> begin(Closeable connection, InetAddress from) {
         if (!from.isLoopbackAddress()
@@ -82,7 +89,9 @@ public final class Handshakes {
         return end;
     }
 
-    /** Starts a blocking handshake. Closing {@code connection} must end it, and must not block. */
+    /**
+     * Runs a blocking handshake on a new thread. Closing {@code connection} must abort the handshake without blocking.
+     */
     public void start(Closeable connection, InetAddress from, Handshake handshake) {
         CompletableFuture<Void> end = begin(connection, from);
         if (end.isDone()) {

@@ -39,7 +39,7 @@ public final class HttpClients {
             try {
                 response.complete(client.send(request, handler));
             } catch (IOException e) {
-                // send() wraps the failure in a less specific copy.
+                // Report the cause, because send() wraps the original exception in a less specific one.
                 response.completeExceptionally(e.getCause() == null ? e : e.getCause());
             } catch (InterruptedException | RuntimeException e) {
                 response.completeExceptionally(e);
@@ -60,7 +60,7 @@ public final class HttpClients {
         CompletableFuture<HttpResponse<String>> sent =
                 sendAsync(client, request.timeout(timeout).build(), head -> new BoundedBodySubscriber(maxBytes));
         try {
-            // The request's own timeout must expire first, because it says whether a connection was made.
+            // Wait longer than the request's own timeout, whose exception says whether a connection was made.
             return sent.get(timeout.plusSeconds(3).toMillis(), TimeUnit.MILLISECONDS);
         } catch (ExecutionException e) {
             throw e.getCause() instanceof IOException failure ? failure : new IOException(e.getCause());

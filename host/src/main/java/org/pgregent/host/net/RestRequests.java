@@ -34,8 +34,9 @@ public final class RestRequests {
     }
 
     /**
-     * Returns the scheme and the address of a member's {@code api_url}, or empty if it has anything else but /patroni.
-     * With a path of its own choice, a member could turn a harmless request with our password into another one.
+     * Returns the scheme and the address of a member's {@code api_url}, or empty if anything other than /patroni
+     * follows them. If a member could choose the path, it could direct our authenticated request to a dangerous
+     * endpoint.
      */
     public static Optional<String> baseOf(String apiUrl) {
         Matcher parts = API_URL.matcher(apiUrl);

@@ -4,8 +4,8 @@ import java.net.InetAddress;
 import java.nio.ByteBuffer;
 
 /**
- * The origin of connections: an IPv4 address, or an IPv6 /64 network, because one host may use all of its addresses.
- * For the same reason, all loopback addresses but 127.0.0.1 are one source.
+ * The unit by which connections are limited: an IPv4 address, or an IPv6 /64 network, because a single host can use
+ * every address of such a network. For the same reason, all loopback addresses except 127.0.0.1 count as one source.
  */
 record Source(int length, long prefix) {
 

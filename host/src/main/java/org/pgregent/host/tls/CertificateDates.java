@@ -45,10 +45,11 @@ public final class CertificateDates {
     }
 
     /**
-     * Returns a client's context that ignores the dates of one server: the one that has the key of this machine's own
-     * certificate. A node can thus be managed after its certificate has expired. Host names are verified as usual.
+     * Returns a client context that ignores the validity dates of a server's certificate if it has the same key as this
+     * machine's own certificate. The local node can thus be managed after its certificate has expired. Host names are
+     * verified as usual.
      *
-     * @param own the certificate file, which is read only when a server is rejected for its dates
+     * @param own this machine's certificate file, which is read only when a server is rejected for its dates
      */
     public static SSLContext ignoredFor(Path own, ReloadingTls tls) throws IOException {
         try {
@@ -63,7 +64,10 @@ public final class CertificateDates {
         }
     }
 
-    /** This is no X509ExtendedTrustManager, so the JDK adds its own checks of the host name and the algorithms. */
+    /**
+     * Accepts a certificate with invalid dates if it has this machine's key. This deliberately does not extend
+     * X509ExtendedTrustManager, so that the JDK adds its own checks of the host name and the algorithms.
+     */
     private record OwnKey(Path own, X509TrustManager usual) implements X509TrustManager {
         @Override
         public void checkServerTrusted(X509Certificate[] chain, String type) throws CertificateException {

@@ -69,11 +69,15 @@ final class GeneratedConfig {
         this.address = address;
     }
 
-    /** {@code options} are the parameters of the connection string, of which those for TLS and authentication apply. */
+    /**
+     * Generates a configuration from a running server. {@code options} are the parameters of the connection string;
+     * only those for TLS and authentication are used.
+     */
     static Map<String, Object> from(ConnInfo target, Map<String, String> options, String host, String address)
             throws ConfigException {
         Properties properties = Connections.securityProperties(options);
-        // The owner of the database must not be able to have a planted function called by the superuser.
+        // Fix search_path and role, so that the database's owner cannot trick this superuser session into calling a
+        // malicious function.
         properties.setProperty("options", "-c search_path=pg_catalog -c role=none");
         properties.setProperty("user", target.user());
         target.password().ifPresent(password -> properties.setProperty("password", password));

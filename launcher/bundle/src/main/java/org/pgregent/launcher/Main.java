@@ -377,7 +377,8 @@ public final class Main implements Callable<Integer> {
 
         @Override
         public Integer call() {
-            // Anybody may have put a file with the name of a command into the current directory.
+            // Never treat the name of a subcommand as a configuration file: anybody may have put a file with that name
+            // into the current directory.
             if (given.equals(CTL) || spec.parent().subcommands().containsKey(given)) {
                 return 0;
             }

@@ -106,7 +106,7 @@ final class PrivilegeDrop {
             return ConfigSource.read(source, environment);
         }
         if (!Files.exists(source.get())) {
-            // The path is not used again, because another account could create the file meanwhile.
+            // Do not try to read the missing file: another account could create it now, and bypass the checks below.
             return ConfigSource.readWithout(source.get(), environment);
         }
         requireWritableOnlyByRoot(source.get());
@@ -172,7 +172,7 @@ final class PrivilegeDrop {
             Optional<Path> link = Ownership.findForeignLink(dataDir);
             if (link.isPresent()) {
                 throw new ConfigException("the owner of the link " + link.get() + " does not own " + dataDir
-                        + ", and could choose the account that the agent runs as: set regent.user");
+                        + ", and could redirect the link to choose the agent's account: set regent.user");
             }
             String owner = Files.getOwner(dataDir).getName();
             if (!owner.equals("root")) {

@@ -50,9 +50,9 @@ final class WarmUp implements Callable<Integer> {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /**
-     * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. Its secret
-     * is random, because a local user who could write its /config would run programs as this user. It uses TLS for the
-     * same reason: a local user could take the quorum's port first, and answer in its place.
+     * The configuration of the temporary node. It has no bootstrap section, so the node never runs initdb. A local user
+     * who controlled the node's /config key could run programs under our account. To prevent that, the quorum has a
+     * random secret, and uses TLS so that nobody can take its port and impersonate it.
      */
     private static final String CONFIGURATION = """
             {scope: warm, name: up,

@@ -46,7 +46,7 @@ public record BackupSettings(String id, Optional<String> owner, int keepDays, in
                 isTrusted(section)));
     }
 
-    /** The owner stays in the section while backups are disabled. */
+    /** Reads the ID by which the repository knows this cluster. The ID is kept even while backups are disabled. */
     public static Optional<String> ownerIn(Map<String, Object> section) {
         return Optional.ofNullable(section.get(OWNER)).map(String::valueOf).filter(owner -> !owner.isEmpty());
     }

@@ -230,7 +230,8 @@ public record ConfigPlan(
         removeMalformed(own, warn);
         lines.putAll(own);
         if (standbyCluster.isEmpty() && BackupSettings.forbidRestores(settings.dynamic())) {
-            // The repository is the cluster's only archive, so an operator's command reads it too, also for pg_rewind.
+            // The backup repository is not trusted. Disable even the operator's own restore_command, because the
+            // repository is the only archive that it could read. This also keeps pg_rewind from running it.
             lines.put("restore_command", "");
         } else if (own.containsKey("restore_command") && settings.votes(config.name())) {
             lines.putIfAbsent("primary_conninfo", NO_UPSTREAM);

@@ -206,7 +206,10 @@ public record ConnInfo(String host, int port, String user, Optional<String> pass
                 .orElse("localhost");
     }
 
-    /** Any user can create a socket in /tmp, and would receive the password. */
+    /**
+     * Returns whether the socket is owned by postgres or the current user. Any other user could create a socket in /tmp
+     * to capture the password.
+     */
     private static boolean belongsToAServer(Path socket) {
         try {
             String owner = Files.getOwner(socket, LinkOption.NOFOLLOW_LINKS).getName();

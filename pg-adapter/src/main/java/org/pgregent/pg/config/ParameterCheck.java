@@ -28,7 +28,10 @@ public final class ParameterCheck {
     private static final Set<String> LIBRARY_LISTS =
             Set.of("shared_preload_libraries", "session_preload_libraries", "archive_library");
 
-    /** PostgreSQL would open these files, and quote from them in its errors. */
+    /**
+     * The parameters that are not passed to PostgreSQL for checking. Most of them name files, which PostgreSQL would
+     * open and could quote in its error messages.
+     */
     private static final Pattern UNCHECKED =
             Pattern.compile("include(_dir|_if_exists)?|data_directory|config_file|wal_keep_segments");
 
@@ -125,7 +128,10 @@ public final class ParameterCheck {
                 .anyMatch(file -> Files.isRegularFile(files.config().dataDir().resolve(file)));
     }
 
-    /** Returns the errors that these programs, of another version, find in the present configuration files. Blocks. */
+    /**
+     * Checks the current configuration files with this instance's PostgreSQL programs, which may be of another major
+     * version, and returns the errors. Blocks.
+     */
     public List<String> errorsInFiles() throws PostgresException, InterruptedException {
         return new ConfigCheck(programs, files.config().dataDir())
                 .findErrors(files.conf(), Deadline.in(TIMEOUT)).stream()

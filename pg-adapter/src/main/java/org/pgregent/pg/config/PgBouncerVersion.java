@@ -12,7 +12,7 @@ public record PgBouncerVersion(int major, int minor, int patch) {
     /** Older versions cannot pool prepared statements, and before 1.19 they run auth_query in each user's database. */
     public static final PgBouncerVersion OLDEST_SUPPORTED = new PgBouncerVersion(1, 21, 0);
 
-    /** The first version to which none of the advisories applies. */
+    /** The first version that has none of the security defects in {@link #ADVISORIES}. */
     public static final PgBouncerVersion OLDEST_SAFE = new PgBouncerVersion(1, 26, 2);
 
     private static final Pattern NUMBER = Pattern.compile("(\\d{1,4})\\.(\\d{1,4})\\.(\\d{1,4})");

@@ -179,7 +179,7 @@ public final class PgConfigFiles {
     /** The text of postgresql.conf, and the lines of pg_hba.conf if the agent writes that file. */
     public record Draft(String conf, List<String> hba) {}
 
-    /** Returns what a start as primary would write, and leaves the server's files as they are. */
+    /** Returns the configuration that the agent would write to start a primary, without changing the server's files. */
     public Draft draft(PostgresSettings settings, Deadline deadline)
             throws IOException, PostgresException, InterruptedException {
         ConfigPlan plan = validate(plan(settings, RunAs.PRIMARY), RunAs.PRIMARY, deadline);
@@ -453,8 +453,8 @@ public final class PgConfigFiles {
     }
 
     /**
-     * Makes the next start as primary take synchronous_standby_names from the /sync key, which a new generation has
-     * rewritten.
+     * Removes synchronous_standby_names from the configuration file. The next start as primary then takes the value
+     * from the /sync key, which a restore or an upgrade has rewritten.
      */
     public void forgetStandbyNames() throws IOException {
         if (value(STANDBY_NAMES).isPresent()) {

@@ -116,8 +116,9 @@ public record PoolerSettings(
     }
 
     /**
-     * Returns the keys that turn the pooler on. The operator's choice is stored as a version, so that it also holds for
-     * nodes that are added later, and so that an agent that knows further advisories takes no pooler away.
+     * Returns the settings that enable the pooler. Whether the operator accepts known security defects is stored as a
+     * minimum PgBouncer version. That way the choice also applies to nodes added later, and a newer agent that knows of
+     * more defects does not reject a PgBouncer that was already accepted.
      */
     public static Map<String, Object> enabling(boolean acceptsAdvisories) {
         PgBouncerVersion minimum = acceptsAdvisories ? PgBouncerVersion.OLDEST_SUPPORTED : PgBouncerVersion.OLDEST_SAFE;

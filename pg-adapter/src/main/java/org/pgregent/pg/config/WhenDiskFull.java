@@ -3,14 +3,17 @@ package org.pgregent.pg.config;
 import java.util.Map;
 import org.pgregent.core.model.DynamicConfig;
 
-/** What the primary does when WAL that cannot reach the repository of {@code regentctl backup} fills its disk. */
+/** What the primary does when its disk fills up with WAL that cannot be archived to the backup repository. */
 public enum WhenDiskFull {
     DISCARD_WAL,
     STOP;
 
     public static final String KEY = "when_disk_full";
 
-    /** A misspelled value was meant to change the default, so it discards nothing. */
+    /**
+     * Reads the setting, whose default is DISCARD_WAL. An unknown value counts as STOP, so that a typo never causes WAL
+     * to be discarded.
+     */
     public static WhenDiskFull of(Map<String, Object> postgresql) {
         Object value = new DynamicConfig(postgresql).section(BackupSettings.KEY).get(KEY);
         return value == null || DISCARD_WAL.name().equalsIgnoreCase(value.toString()) ? DISCARD_WAL : STOP;

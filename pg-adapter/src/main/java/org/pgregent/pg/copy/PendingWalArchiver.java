@@ -42,10 +42,13 @@ final class PendingWalArchiver {
 
     private static final int ROUNDS = 3;
 
-    /** An unknown command is not killed sooner, because it could leave half a file in the archive. */
+    /**
+     * How long archive_command may run without archiving a file. The limit is generous, because killing an operator's
+     * own command could leave a partial file in the archive.
+     */
     private static final Duration NO_PROGRESS_TIMEOUT = Duration.ofSeconds(10);
 
-    /** The time for all files with pgBackRest, which can be killed at any moment. */
+    /** The total time limit if pgBackRest archives the files. It is short, because killing pgBackRest is safe. */
     private static final Duration OWN_BACKUPS_TIMEOUT = Duration.ofSeconds(3);
 
     private static final int FAILURES_IN_A_ROW = 3;
@@ -60,11 +63,11 @@ final class PendingWalArchiver {
 
     /** Keeps copies of files in pg_wal until they can be archived. */
     interface Keeper {
-        /** Returns the files of which it has a durable copy. */
+        /** Copies the files, and returns the names of those that are now safely on disk. */
         List<String> keep(List<String> files) throws PostgresException, InterruptedException;
     }
 
-    /** For how long archive_command is tried in all, and without a success. */
+    /** The time limits for archive_command: for all files together, and since the last success. */
     private record Patience(Duration total, Duration withoutProgress) {
         static Patience of(PostgresSettings settings, Deadline deadline) {
             boolean ownBackups = BackupSettings.of(settings.dynamic()).isPresent();
@@ -141,7 +144,8 @@ final class PendingWalArchiver {
             }
             boolean wasCutShort = inAHurry.hasPassed() && !deadline.hasPassed();
             setAside(missing, lastError);
-            // This may be the last copy of the files that did not fit, so the node waits while the archive takes them.
+            // The files that could not be set aside may exist nowhere else, so keep archiving them for as long as that
+            // makes progress.
             if (wasCutShort && !missing.isEmpty()) {
                 lastError = archive(missing, command, patience.withoutProgress(), deadline);
             }
@@ -160,7 +164,7 @@ final class PendingWalArchiver {
         }
     }
 
-    /** Drops each file from {@code missing} that is kept for later. */
+    /** Saves copies of the {@code missing} files for later archiving, and removes the saved files from that list. */
     private void setAside(List<String> missing, String lastError) throws PostgresException, InterruptedException {
         List<String> kept = missing.isEmpty() ? List.of() : keeper.keep(List.copyOf(missing));
         for (String file : kept) {

@@ -50,10 +50,10 @@ public final class ReplicaCreation {
     public void run(PostgresSettings settings, Optional<Upstream> source, Deadline deadline)
             throws PostgresException, InterruptedException {
         if (BackupSettings.forbidRestores(settings.dynamic())) {
-            // The operator's own methods may read the repository too.
+            // Use only pg_basebackup, because custom create_replica_methods may read the untrusted repository too.
             Upstream member = source.orElseThrow(() -> new PostgresException(
                     "the backup repository is not trusted, and there is no member to clone from"));
-            LOG.info("Copying {}, because the backup repository is not trusted", member.name());
+            LOG.info("Cloning from {}, because the backup repository is not trusted", member.name());
             baseBackup.run(settings.options(Program.BASEBACKUP), member, deadline);
             return;
         }
@@ -88,7 +88,8 @@ public final class ReplicaCreation {
     private boolean restoreBackup(PostgresSettings settings, Upstream source, Deadline deadline)
             throws InterruptedException {
         Optional<BackupSettings> backup = BackupSettings.of(settings.dynamic());
-        // Options of pg_basebackup can place WAL and tablespaces elsewhere than a restore would.
+        // Options for pg_basebackup also rule out the backup: they may relocate WAL or tablespaces, and a restore would
+        // ignore them.
         if (backup.isEmpty()
                 || Stream.of("create_replica_methods", "create_replica_method", "basebackup")
                         .anyMatch(settings.dynamic()::containsKey)) {
@@ -102,7 +103,7 @@ public final class ReplicaCreation {
             LOG.info("replica has been created using the latest backup");
             return true;
         } catch (PostgresException e) {
-            LOG.warn("Copying {} instead of the backup: {}", source.name(), e.getMessage());
+            LOG.warn("Cloning from {} instead of the backup, whose restore failed: {}", source.name(), e.getMessage());
             return false;
         }
     }

@@ -131,7 +131,10 @@ public final class Users {
         return statements;
     }
 
-    /** A user with CREATEROLE may have taken the name, and would gain the privilege through that role. */
+    /**
+     * Returns SQL that renames an existing role of this name if it lacks the privilege. A user with CREATEROLE may have
+     * created that role, and would gain the privilege once the agent grants it to the role.
+     */
     private static String setAside(Credentials user, String privilege) throws PostgresException {
         String name = user.username();
         return "DO "

@@ -21,13 +21,17 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Copies of the WAL files that a former primary could not archive before it became a standby, which deletes them.
- * {@code LateArchiver} archives them. Hard links would not do, because PostgreSQL reuses its files.
+ * Keeps copies of the WAL files that a former primary could not archive, because PostgreSQL deletes the originals once
+ * it runs as a standby. {@code LateArchiver} archives the copies. Hard links would not work, because PostgreSQL
+ * overwrites recycled WAL files.
  */
 public record WalSpool(PgConfig config) {
     private static final Logger LOG = LoggerFactory.getLogger(WalSpool.class);
 
-    /** The copy delays the node's rejoining. The latest files come last, and the new primary probably has them. */
+    /**
+     * Limits the copying, which delays the node's return to the cluster. A timeout skips only the newest files, which
+     * the new primary probably has too.
+     */
     private static final Duration COPY_TIMEOUT = Duration.ofSeconds(10);
 
     private static final String DRAFT = "draft";
@@ -42,7 +46,7 @@ public record WalSpool(PgConfig config) {
             AtomicFiles.createPrivateDirectory(directory);
             AtomicFiles.sync(root());
             AtomicFiles.sync(config.directories().stateDir());
-            // pg_rewind needs room for the WAL of the new primary.
+            // Use at most a third of the free space, because pg_rewind needs room for the WAL of the new primary.
             long room = DiskSpace.of(directory).usable() / 3;
             for (String name : names) {
                 Path file = config.dataDir().resolve("pg_wal").resolve(name);
@@ -61,12 +65,18 @@ public record WalSpool(PgConfig config) {
         return kept;
     }
 
-    /** Returns the copies of this database, oldest first. Those from before an upgrade must not reach its archive. */
+    /**
+     * Returns the copies with this system identifier, oldest first. An upgrade changes the identifier, which keeps
+     * older WAL out of the upgraded cluster's archive.
+     */
     public List<Path> files(SystemId system) throws IOException {
         return list(directoryOf(system));
     }
 
-    /** Deletes all copies if the database needs their space. A new primary that lacks them has recorded a gap. */
+    /**
+     * Deletes all copies if the disk is nearly full. If the new primary lacks these files too, it has already recorded
+     * a gap in the archive.
+     */
     public void protectDisk(DiskSpace disk) throws IOException {
         for (Path directory : list(root())) {
             List<Path> files = list(directory);

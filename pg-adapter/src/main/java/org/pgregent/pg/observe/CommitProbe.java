@@ -12,7 +12,7 @@ import org.pgregent.pg.sql.LocalSql;
 /** Finds out whether a transaction could commit on the local server now, without writing anything. */
 public final class CommitProbe {
 
-    /** How long nothing must move before waiting commits count as blocked. */
+    /** Waiting commits count as blocked once the WAL position that they depend on has not advanced for this long. */
     private static final Duration STANDSTILL = Duration.ofMillis(1200);
 
     private static final Duration POLL = Duration.ofMillis(50);
@@ -54,7 +54,11 @@ public final class CommitProbe {
         }
     }
 
-    /** @param progress present if the state counts only while this value stays the same */
+    /**
+     * One reading of the server's state.
+     *
+     * @param progress if present, the result is valid only if this progress marker stays the same in later samples
+     */
     private record Sample(Result result, Optional<String> progress) {}
 
     private CommitProbe() {}
@@ -78,7 +82,10 @@ public final class CommitProbe {
         return first.result();
     }
 
-    /** The shared session may have been terminated, as in a rotation. That says nothing about the server. */
+    /**
+     * Takes a sample, and retries on a new connection if that fails. The agent's shared session may have been
+     * terminated, for example by a password rotation, although the server is healthy.
+     */
     private static Sample take(LocalSql sql, Deadline deadline, LocalSql.Work<Sample> query)
             throws PostgresException, InterruptedException {
         try {

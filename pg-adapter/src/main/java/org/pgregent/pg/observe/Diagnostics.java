@@ -47,7 +47,7 @@ public final class Diagnostics {
             SELECT string_agg(DISTINCT plugin, ', ') FROM pg_replication_slots
             WHERE plugin <> ALL (regexp_split_to_array(current_setting('output_plugin_libraries', true), '[\\s,"]+'))""";
 
-    /** The values may be secret, so only a few bits of their digest are compared. */
+    /** Lists the ALTER SYSTEM settings. Their values may be secret, so it returns only 12 bits of each value's hash. */
     private static final String ALTERED = """
             SELECT lower(name), hashtext(setting) & 4095 FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf' AND name IS NOT NULL""";
 
@@ -83,7 +83,7 @@ public final class Diagnostics {
         this.sql = sql;
     }
 
-    /** Logs in, which also proves that the agent's credentials still work. */
+    /** Reads the server's state over a new connection, which also proves that the agent's credentials still work. */
     public Server server(Duration timeout) throws PostgresException, InterruptedException {
         return sql.runLong("checking the server", Deadline.in(timeout), statement -> {
             boolean lowered = LocalSql.text(statement, WalSenders.LOWERED) != null;
@@ -114,8 +114,8 @@ public final class Diagnostics {
     }
 
     /**
-     * Asks whether the server commits. {@code last} is the last observation, which decides if the server rejects the
-     * agent.
+     * Checks whether the server can commit. If the server rejects the agent's connection, the answer is derived from
+     * {@code last}, the most recent observation.
      */
     public CommitProbe.Result commits(Optional<PostgresView> last, Duration timeout) throws InterruptedException {
         try {
@@ -136,8 +136,8 @@ public final class Diagnostics {
     }
 
     /**
-     * A server that rejects a login, has no free connection or presents an expired certificate is alive. The class 57
-     * means that it starts, stops or is slow.
+     * Returns whether the error comes from a running server: a rejected login, no free connection, or an expired
+     * certificate. SQLSTATE class 57 does not count, because it means that the server is starting, stopping or slow.
      */
     private static boolean isRejection(PostgresException e) {
         if (CertificateDates.rejectedIn(e).isPresent()) {

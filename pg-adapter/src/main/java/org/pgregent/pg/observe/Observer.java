@@ -58,7 +58,9 @@ public final class Observer {
     private final SlotWalCheck slotWal;
     private final WalRecords records;
 
-    /** The last position at which replay was found unable to continue, with the received position at that time. */
+    /**
+     * The replayed and the received WAL position when a damaged record was last found. This avoids a repeated check.
+     */
     private volatile List<Lsn> damage = List.of();
 
     public Observer(
@@ -170,7 +172,7 @@ public final class Observer {
                 errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors)));
     }
 
-    /** Corrects what the server reports by what its WAL files show. */
+    /** Corrects the WAL state that the server reports, using the files in pg_wal. */
     private Wal withFiles(
             Wal wal, ProbeRow.Sync sync, Optional<Control> stoppedPrimary, Deadline deadline, List<String> errors) {
         try {
@@ -190,7 +192,10 @@ public final class Observer {
         return wal;
     }
 
-    /** A promotion would end at a damaged record, so the WAL after it must not count in an election. */
+    /**
+     * Returns whether replay is stuck at a damaged WAL record. A promotion would lose the WAL after that record, so
+     * that WAL must not count in a leader election.
+     */
     private boolean isDamaged(Wal wal, Deadline deadline) throws PostgresException, InterruptedException {
         Lsn replayed = wal.replayed().orElse(Lsn.ZERO);
         Lsn received = wal.received().orElse(Lsn.ZERO);
@@ -209,7 +214,7 @@ public final class Observer {
         if (damaged) {
             LOG.warn(
                     "This standby has received WAL up to {}, but the record at {} is damaged."
-                            + " The rest does not count in an election",
+                            + " The WAL after that record does not count in a leader election",
                     received,
                     replayed);
             damage = List.of(replayed, received);

@@ -188,7 +188,8 @@ public record ProbeRow(
 
     private static Wal primaryWal(ResultSet row) throws SQLException {
         Lsn written = Lsn.parse(row.getString("written"));
-        // At the start of a page, the insert position lies after the page header, which is longer in a new segment.
+        // At a page boundary, the insert position is ahead by the page header even if all WAL is flushed. The header
+        // has 24 bytes, or 40 on the first page of a segment.
         long unflushed = written.behind(Lsn.parse(row.getString("inserted")));
         boolean onlySegmentHeaderLeft = unflushed == 40 && written.bytes() % (1 << 20) == 0;
         boolean flushed = unflushed == 0 || unflushed == 24 || onlySegmentHeaderLeft;

@@ -72,7 +72,10 @@ public final class TimelineCheck {
         }
     }
 
-    /** Whether the WAL of this stopped node has, after it has left the leader's history, any of the given commits. */
+    /**
+     * Returns whether this stopped node has commits that the leader lacks, and that must be preserved according to
+     * {@code kept}. It searches the WAL after the point at which the two histories diverge.
+     */
     public boolean hasCommitsBeyond(Upstream leader, KeptCommits kept, Deadline deadline)
             throws PostgresException, InterruptedException {
         ControlData.Listing control = controlData.listing(deadline, Duration.ZERO);
@@ -206,7 +209,8 @@ public final class TimelineCheck {
         }
         List<HistoryLine> history = timeline.number() == 1 ? List.of() : history(statement, timeline);
         Divergence found = divergence(open ? withoutPartialRecord(mine, history, deadline) : mine, timeline, history);
-        // Only a primary that has returned to an earlier state is behind its standby.
+        // A standby can be ahead of its primary on the same timeline only if the primary was reset to an earlier state.
+        // That counts as divergence.
         boolean ahead = mine.timeline().equals(timeline) && mine.lsn().isAfter(other.flushed());
         if (found == Divergence.NONE
                 && (ahead

@@ -51,7 +51,8 @@ public final class Timelines {
 
     /**
      * Returns the parts of a node's WAL that another server lacks. The last line of {@code other} is that server's
-     * current timeline. If both have diverged within it, the place is unknown, so all of that timeline is returned.
+     * current timeline. If the two servers have diverged within the same timeline, the histories do not show where, so
+     * all of that timeline is returned.
      */
     static List<Range> beyondFork(Timeline timeline, List<HistoryLine> own, List<HistoryLine> other) {
         List<Range> ranges = new ArrayList<>();

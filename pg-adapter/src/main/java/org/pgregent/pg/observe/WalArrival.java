@@ -22,7 +22,10 @@ final class WalArrival {
 
     private WalArrival() {}
 
-    /** Returns false also if the local server cannot be queried, because there is no evidence then. */
+    /**
+     * Returns whether new WAL arrives from the sender within half of the timeout. Returns false if the local server
+     * cannot be queried.
+     */
     static boolean isSeen(LocalSql sql, Upstream sender, Duration timeout) {
         Deadline deadline = Deadline.in(timeout);
         Deadline end = Deadline.in(timeout.dividedBy(2));

@@ -44,7 +44,10 @@ final class WalFiles {
         this.pageSize = (int) pageSize;
     }
 
-    /** Returns the last segment in use. A recycled file still has the addresses of its former position. */
+    /**
+     * Returns the last segment in use. Recycled files are skipped; their page headers still show the WAL addresses of
+     * their previous use.
+     */
     private Optional<WalEnd> lastSegment(Timeline last) throws IOException {
         try (Stream<Path> files = Files.list(directory)) {
             for (String name : files.map(file -> file.getFileName().toString())
@@ -69,7 +72,10 @@ final class WalFiles {
         return Optional.empty();
     }
 
-    /** Returns the end of the latest timeline up to {@code last}. An incomplete last record counts. */
+    /**
+     * Returns where the WAL ends on the newest timeline that is not later than {@code last}. The last record is
+     * included even if it is incomplete.
+     */
     Optional<WalEnd> end(Timeline last) throws IOException {
         Optional<WalEnd> segment = lastSegment(last);
         if (segment.isEmpty()) {
@@ -91,7 +97,10 @@ final class WalFiles {
         }
     }
 
-    /** Follows the records of the last page. What comes after them may be left from the file's former use. */
+    /**
+     * Finds the end of the WAL by stepping through the records of the last page. The bytes after the last record may be
+     * left over from before the file was recycled.
+     */
     private long endInPage(FileChannel file, long start, long offset) throws IOException {
         ByteBuffer page = read(file, offset, pageSize);
         long at = offset == 0 ? LONG_HEADER : SHORT_HEADER;
@@ -118,7 +127,10 @@ final class WalFiles {
         return offset + Math.min(at, pageSize);
     }
 
-    /** Checks the length of the record that began on the previous page, unless that page is in another segment. */
+    /**
+     * Returns whether the record continued from the previous page may be a segment switch, judging by its length. If
+     * that page is in another segment, the length is not read, and the answer is true.
+     */
     private static boolean mayContinueSwitchRecord(FileChannel file, long offset, long remaining) throws IOException {
         if (offset == 0) {
             return true;

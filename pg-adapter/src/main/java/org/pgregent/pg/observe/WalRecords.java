@@ -56,7 +56,10 @@ public final class WalRecords {
             Pattern.compile("rmgr: (\\w+) +len \\(rec/tot\\): *\\d+/ *(\\d{1,10}), tx: *\\d+, lsn:"
                     + " (\\p{XDigit}{1,8}/\\p{XDigit}{1,8}), prev [^,]*, desc: (.*)");
 
-    /** A PREPARE record begins with a name that the client has chosen, so its time is not used. */
+    /**
+     * Matches the time of a commit record. PREPARE records are not matched, because they begin with a name chosen by
+     * the client, which could imitate a time.
+     */
     private static final Pattern COMMIT_TIME =
             Pattern.compile("COMMIT(?:_PREPARED \\d+:)? (\\d{4}-\\d\\d-\\d\\d) (\\d\\d:\\d\\d:\\d\\d)");
 
@@ -116,8 +119,8 @@ public final class WalRecords {
         if (!hasSegment(timeline, replayed, control)) {
             return false;
         }
-        // A primary that fails under load often leaves an incomplete record, which ends with a page. It needs no
-        // pg_waldump.
+        // A primary that fails under load often leaves a last record that is cut off at a page boundary. That is not
+        // damage, and can be recognized without running pg_waldump.
         boolean incomplete = received.bytes() % page == 0
                 && ByteBuffer.wrap(read(timeline, start, new Lsn(start.bytes() + Long.BYTES), control))
                                 .getInt()
@@ -139,7 +142,8 @@ public final class WalRecords {
         Optional<Lsn> files = endOfFiles(range.timeline(), control)
                 .filter(found -> found.timeline().equals(range.timeline()))
                 .map(WalEnd::position);
-        // This node had all WAL of a timeline that it has left, even if its last segment is now named ".partial".
+        // For a past timeline, take the end from the history instead of the files. This node had all WAL up to that
+        // point, even if the last segment has since been renamed to ".partial".
         Optional<Lsn> end = range.to().or(() -> files).map(last -> Lsn.min(last, to.orElse(last)));
         if (end.isPresent() && !range.from().isBefore(end.get())) {
             return new Commits(false, Optional.empty(), Optional.empty(), false);
@@ -150,11 +154,15 @@ public final class WalRecords {
         CommitReader reader = new CommitReader(
                 range.from(), end.get(), control.number("WAL block size"), control.number("Bytes per WAL segment"));
         dump(range.timeline(), range.from(), control, List.of(), reader::read, deadline);
-        // The files may end with an incomplete record, but a floor and a switch point follow a complete one.
+        // pg_waldump must reach the end only if the caller has set that end, which always follows a complete record.
+        // The WAL files themselves may end with an incomplete record.
         return reader.result(to.equals(end));
     }
 
-    /** Reads the output of pg_waldump, which ends in the same way at a damaged record as at the end of the WAL. */
+    /**
+     * Collects the commits in pg_waldump's output. It also tracks the position reached, because pg_waldump exits in the
+     * same way at a damaged record as at the end of the WAL.
+     */
     private static final class CommitReader {
         private final Lsn end;
         private final long pageSize;
@@ -201,7 +209,10 @@ public final class WalRecords {
             }
         }
 
-        /** A position may be just after the header of the page before which a record ends. */
+        /**
+         * Returns the commits found. The last record may fall short of {@code end} by the size of a page header,
+         * because {@code end} may point just past the header of the next page.
+         */
         synchronized Commits result(boolean mustReachEnd) {
             return new Commits(any, first, last, mustReachEnd && reached.behind(end) > LONG_HEADER);
         }

@@ -23,7 +23,10 @@ public record AuxiliaryProcess(ProcessHandle handle) {
         }
     }
 
-    /** The title of a client's backend begins with its user, which may have any name, and has its address later. */
+    /**
+     * Matches the client address in the process title of a backend. It distinguishes the real archiver, for example,
+     * from the session of a user named "archiver".
+     */
     private static final Pattern CLIENT_ADDRESS = Pattern.compile(" \\[local]|\\S\\(\\d+\\)");
 
     /** Finds the process by its title, because a server that starts or stops answers no query. */

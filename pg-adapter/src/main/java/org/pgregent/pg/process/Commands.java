@@ -11,7 +11,10 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 import org.pgregent.host.Subprocess;
 
-/** Runs a {@link Subprocess} for PostgreSQL: in a session of its own, and with its last output in each failure. */
+/**
+ * Runs a PostgreSQL program as a {@link Subprocess} in its own process session. If the program fails, the error
+ * includes the last lines of its output.
+ */
 public final class Commands {
 
     private static final int LINES_KEPT = 400;

@@ -79,7 +79,8 @@ final class ExitWatcher implements AutoCloseable {
     }
 
     /**
-     * Sleeps for one polling interval unless a child is running, then until there is a postmaster. Null after close().
+     * Returns the postmaster to watch, waiting until there is one, or null after close(). It first sleeps for one
+     * polling interval, unless the postmaster is a running child of this agent.
      */
     @SuppressWarnings("WaitNotInLoop") // The first wait is only a polling delay, so a spurious wakeup is harmless.
     private synchronized ProcFs.Stat next() throws InterruptedException {

@@ -322,7 +322,10 @@ public final class PgProcess implements AutoCloseable {
         }
     }
 
-    /** Returns the present process titles, with which the next call compares. */
+    /**
+     * Terminates the WAL senders that are stalled, judging by their process titles now and {@code before}. Returns the
+     * current titles, to be passed to the next call.
+     */
     private static Map<ProcessHandle, String> terminateStalledSenders(
             ProcFs.Stat postmaster, Map<ProcessHandle, String> before) {
         Map<ProcessHandle, String> titles = AuxiliaryProcess.childrenOf(postmaster.pid()).stream()

@@ -80,7 +80,10 @@ public enum PgVersions {
         }
     }
 
-    /** Root calls this too, so a pipe or a device in the file's place must not hold it up. */
+    /**
+     * Reads the first 16 bytes of a regular file. This also runs as root, and must not hang if someone has replaced the
+     * file with a pipe or a device.
+     */
     private static String readStart(Path file) throws IOException {
         if (Files.exists(file) && !Files.isRegularFile(file)) {
             throw new IOException(file + " is not a regular file");

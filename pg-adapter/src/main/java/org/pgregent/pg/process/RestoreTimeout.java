@@ -28,7 +28,10 @@ public final class RestoreTimeout {
     private static final String MARKER = "pg_wal/pgregent.no-restore";
     private static final String FAIL_IF_MARKED = "test ! -e " + MARKER + " || exit 1; ";
 
-    /** The time for a standby to connect or to complete its promotion, after which the archive is tried again. */
+    /**
+     * How long restore_command is skipped after a timeout, so that the standby can connect to a primary or complete its
+     * promotion.
+     */
     private static final Duration BYPASS = Duration.ofSeconds(30);
 
     private static final Duration SCAN_INTERVAL = Duration.ofMillis(500);
@@ -39,10 +42,13 @@ public final class RestoreTimeout {
     private Deadline nextScan = Deadline.in(Duration.ZERO);
     private Optional<Upstream> upstream = Optional.empty();
 
-    /** When the marker file is deleted. This is due at first, because the previous agent may have left the file. */
+    /**
+     * When to delete the marker file. Initially that is at once, because the previous agent may have left the file
+     * behind.
+     */
     private Optional<Deadline> bypassEnd = Optional.of(Deadline.in(Duration.ZERO));
 
-    /** The limit doubles with each timeout, so that a slow archive still delivers the WAL that no server has. */
+    /** The time limit doubles after each timeout, so that WAL that exists only in a slow archive is still restored. */
     private long timeoutMultiplier = 1;
 
     public RestoreTimeout(Path dataDir, PgProcess process) {
@@ -50,7 +56,10 @@ public final class RestoreTimeout {
         this.process = process;
     }
 
-    /** Returns the limit. A standby cluster has none, because only the archive may have its source's last commits. */
+    /**
+     * Returns the time limit for restore_command. A standby cluster has no limit, because the last commits of its
+     * source cluster may exist only in the archive.
+     */
     public static Optional<Duration> of(PostgresSettings settings) {
         NumberKey key = NumberKey.RESTORE_COMMAND_TIMEOUT;
         long seconds = Math.min(key.in(settings.dynamic()), key.max());
@@ -87,7 +96,7 @@ public final class RestoreTimeout {
                 cancelIfOverdue(limit.get().multipliedBy(timeoutMultiplier));
             }
         } catch (IOException e) {
-            LOG.warn("Cannot limit the time of restore_command with {}: {}", MARKER, DataDirectory.reason(e));
+            LOG.warn("Cannot update {} to time out restore_command: {}", MARKER, DataDirectory.reason(e));
         }
     }
 
@@ -110,7 +119,7 @@ public final class RestoreTimeout {
             return;
         }
         LOG.warn(
-                "restore_command has not ended within {} s, so PostgreSQL does without the archive for {} s."
+                "restore_command has not ended within {} s, so it is killed and skipped for {} s."
                         + " Repair the archive, or raise postgresql.restore_command_timeout",
                 limit.toSeconds(),
                 BYPASS.toSeconds());

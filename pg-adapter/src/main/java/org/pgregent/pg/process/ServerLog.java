@@ -45,7 +45,7 @@ public final class ServerLog {
                     + "|(command was: |_command\" changed to |(?i:(?<!\\w)password(?: e?'|=))).*",
             Pattern.DOTALL);
 
-    /** The statements of clients, and their further lines. */
+    /** Matches log lines that quote a client's SQL statement, and continuation lines, which start with a tab. */
     private static final Pattern STATEMENT =
             Pattern.compile("^\t|(STATEMENT|QUERY):  |LOG:  (duration|statement|execute)");
 
@@ -123,7 +123,8 @@ public final class ServerLog {
     /** Returns the last lines, without the generic messages that follow every failure and would hide its cause. */
     public String tail() {
         Path latest = currentFile();
-        // The result is shown by the REST API, and the collector's file may contain the statements of clients.
+        // Leave out the SQL statements of clients, because the REST API shows the result. From the logging collector's
+        // file, take only FATAL and PANIC lines.
         Predicate<String> quoted = latest.equals(file) ? STATEMENT.asPredicate().negate() : FAILURE.asPredicate();
         try (InputStream log = Files.newInputStream(latest)) {
             log.skipNBytes(Math.max(0, Files.size(latest) - TAIL_BYTES));
@@ -140,8 +141,9 @@ public final class ServerLog {
     }
 
     /**
-     * Returns the file that the logging collector has written since the last start, if any. A server that fails before
-     * it starts the collector leaves the current_logfiles of an earlier run, which names an older file than ours.
+     * Returns the file that the logging collector has written since the last start, if any. A file older than {@link
+     * #file} is ignored: if the server fails before it starts the collector, current_logfiles still names the log of an
+     * earlier run.
      */
     private Optional<Path> collectorsFile() {
         try {

@@ -21,10 +21,13 @@ final class ShutdownArchiving {
     /** For how long after the checkpoint the archiver may begin further files. */
     private static final Duration LAST_FILE = Duration.ofSeconds(3);
 
-    /** The time for a command that can be killed at any moment, as pgBackRest can. */
+    /** The time limit for commands that are safe to kill: pgBackRest and archive_cleanup_command. */
     private static final Duration COMMAND = Duration.ofSeconds(4);
 
-    /** Another command that is merely slow must get to finish, or it could leave half a file in the archive. */
+    /**
+     * The time limit for an archive_command other than pgBackRest. It is longer, because killing such a command could
+     * leave half a file in the archive.
+     */
     private static final Duration UNKNOWN_COMMAND = Duration.ofSeconds(20);
 
     private final long postmaster;
@@ -73,7 +76,8 @@ final class ShutdownArchiving {
             LOG.warn("Killing archive_command, because it holds up the shutdown. The WAL is kept and archived later");
             archiver.killCommand();
         }
-        // An archive_library hangs inside the archiver. The postmaster reacts to this kill by ending all processes.
+        // As a last resort, kill the archiver itself, where an archive_library may hang. The postmaster then terminates
+        // all its processes, so the WAL senders must have finished first.
         if (sinceCheckpoint.compareTo(LAST_FILE.plus(limit).plusSeconds(1)) >= 0 && !hasWalSender()) {
             LOG.warn("Killing the archiver, because it holds up the shutdown. The WAL is kept and archived later");
             archiver.killCommand();

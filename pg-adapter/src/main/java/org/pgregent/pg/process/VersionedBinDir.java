@@ -8,7 +8,10 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.pgregent.core.port.PostgresException;
 
-/** Finds the programs of another major version from the local settings, because an upgrade cannot edit those. */
+/**
+ * Derives the bin directory of any major version from bin_dir or bin_dir_template. This is needed because an upgrade
+ * cannot edit the node's local configuration.
+ */
 public final class VersionedBinDir {
     /** The last number in a path that could be a major version. */
     private static final Pattern NUMBER = Pattern.compile("(.*[^\\d.])([1-3]\\d)(?!\\d)(.*)");
@@ -28,7 +31,7 @@ public final class VersionedBinDir {
      * Returns the bin directory for the version of the data directory. A configured bin directory is used unchanged
      * until the first restore or upgrade.
      *
-     * @param cloned the version of the cluster, which counts while there is no data
+     * @param cloned the cluster's major version, which is used while the data directory is empty
      */
     public static Optional<Path> forData(
             Optional<Path> binDir, Optional<String> template, Path dataDir, Optional<Integer> cloned) {

@@ -30,7 +30,10 @@ public final class HistoryArchiver implements AutoCloseable {
     private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration FILE_TIMEOUT = Duration.ofMinutes(1);
 
-    /** With {@code regentctl backup}, the server has no restore_command, but it follows from the archive_command. */
+    /**
+     * Matches the archive_command that {@code regentctl backup} sets. Such a server has no restore_command, so the
+     * command that fetches a file is derived from this match.
+     */
     private static final Pattern PGBACKREST_PUSH = Pattern.compile("(pgbackrest '?--config=.*) archive-push %p");
 
     private static final int PGBACKREST_NOT_FOUND = 1;

@@ -69,7 +69,8 @@ public final class Slots implements AutoCloseable {
         Map<String, Lsn> advance = new TreeMap<>(plan.advance());
         advance.keySet().removeAll(plan.logical().keySet());
         if (!plan.drop().isEmpty() || !create.isEmpty() || !advance.isEmpty()) {
-            // A standby does this in every HA cycle, and a login each time would delay its part in a switchover.
+            // Reuse an open connection. A standby changes slots in every HA cycle, and connecting each time would slow
+            // its reaction to a switchover.
             sql.runBeforePromotion("changing replication slots", deadline, statement -> {
                 plan.drop().forEach(name -> drop(statement, name));
                 create.forEach(name -> create(statement, name));

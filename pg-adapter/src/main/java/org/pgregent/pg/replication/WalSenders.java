@@ -38,7 +38,10 @@ public final class WalSenders {
             WHERE r.sync_priority > 0 AND NOT pg_is_in_recovery() OR %b AND a.backend_type = 'checkpointer'
             """;
 
-    /** Other settings are not decoded, because a role can store one in the encoding of another database. */
+    /**
+     * Lists the roles and databases that lower synchronous_commit. The CASE keeps the regular expression away from
+     * other settings, whose values may be in another database's encoding and would cause an error.
+     */
     public static final String LOWERED = """
             SELECT string_agg(concat_ws(' ', 'role ' || r.rolname, 'database ' || d.datname, c), ', ')
             FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c
@@ -121,7 +124,10 @@ public final class WalSenders {
         }
     }
 
-    /** A failure is only logged, because database users control what the query reads. */
+    /**
+     * Warns about roles and databases that lower synchronous_commit. If the query fails, the error is only logged,
+     * because ordinary database users could provoke it with their own settings.
+     */
     private void warnAboutOverrides(Statement statement) {
         String lowered;
         try {

@@ -47,7 +47,7 @@ public final class Connections {
     /** The connect timeout. It is long because forking a backend can take seconds on a busy machine. */
     private static final int CONNECT_SECONDS = 10;
 
-    /** The value of statement_timeout must be appended. */
+    /** The settings for the agent's SQL sessions. The caller must append the value of statement_timeout. */
     public static final String SESSION_OPTIONS = "-c search_path=pg_catalog -c synchronous_commit=local"
             // The owner of the database could set these with ALTER DATABASE, and so keep the agent from working.
             + " -c role=none -c local_preload_libraries= -c lock_timeout=0"
@@ -187,7 +187,8 @@ public final class Connections {
             if (CertificateDates.rejectedIn(e).isEmpty()) {
                 throw e;
             }
-            // The standbys cannot connect either, and commits wait for them until the agent has seen that.
+            // A certificate has expired or is not yet valid, so retry without checking dates. The standbys cannot
+            // connect either, and synchronous commits hang until the agent can query the server and notice that.
             PemKeySocketFactory.ignoreDatesOf(ConfFile.serverCertificate(config.directories()), properties);
             return open(List.of(localAddress()), database, properties);
         }
@@ -337,7 +338,7 @@ public final class Connections {
         }
     }
 
-    /** Returns the variables with which a libpq program reaches the local server as the agent does. */
+    /** Returns the environment variables that let a libpq program use the agent's local address and credentials. */
     public Map<String, String> localEnvironment() throws IOException {
         Credentials user = users().superuser();
         Map<String, String> environment = new HashMap<>(Commands.C_LOCALE);

@@ -20,7 +20,7 @@ public final class DirectSocketFactory extends SocketFactory {
         }
     }
 
-    /** In an application server, the driver's class loader may not see this library. */
+    /** Whether pgjdbc can load this class. In an application server, it may use a different class loader. */
     private static boolean isVisibleToDriver() {
         try {
             return Class.forName(DirectSocketFactory.class.getName(), false, Driver.class.getClassLoader())

@@ -163,7 +163,8 @@ public final class LocalSql {
             runLong("writing a checkpoint", deadline, statement -> {
                 loggedIn.set(true);
                 int major = statement.getConnection().getMetaData().getDatabaseMajorVersion();
-                // Otherwise unlogged tables are left to the shutdown checkpoint, during which clients wait.
+                // Flush unlogged tables too, if this version can. That shortens the shutdown checkpoint, during which
+                // clients have to wait.
                 return statement.execute(
                         PgVersions.CHECKPOINT_FLUSH_UNLOGGED.isIn(major)
                                 ? "CHECKPOINT (FLUSH_UNLOGGED)"

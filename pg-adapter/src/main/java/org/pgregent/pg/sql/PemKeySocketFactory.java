@@ -39,7 +39,7 @@ public final class PemKeySocketFactory extends WrappedFactory {
         factory = context.getSocketFactory();
     }
 
-    /** Makes the connection accept a server that has the key of this certificate, whatever its dates are. */
+    /** Makes the connection trust a server with this certificate's key, even outside the period of validity. */
     static void ignoreDatesOf(Path certificate, Properties connection) {
         connection.setProperty(OWN_CERTIFICATE, certificate.toString());
         connection.setProperty("sslfactory", PemKeySocketFactory.class.getName());

@@ -6,8 +6,8 @@ import org.pgregent.pg.config.PgConfig;
 import org.postgresql.util.PasswordUtil;
 
 /**
- * The password of the included pooler's role. It is derived from a password that all nodes have, so it needs no
- * storage, and a rotation replaces it too.
+ * The password of the role that the included PgBouncer uses. It is derived from the superuser's password, or else the
+ * replication password. It therefore need not be stored, and changes whenever that password is rotated.
  */
 public final class PoolerPassword {
 
@@ -18,8 +18,9 @@ public final class PoolerPassword {
     private PoolerPassword() {}
 
     /**
-     * Returns the statement, on one line, that gives the role in restored data its present password. With the one from
-     * before a rotation, the poolers could admit nobody, and anyone who has the old secrets could read the verifiers.
+     * Returns a one-line SQL statement that sets the role's current password after a restore. The backup may contain a
+     * password from before a rotation. If that stayed, PgBouncer could not authenticate clients, and anyone with the
+     * old secrets could read the users' password hashes.
      */
     public static String afterRestore(PgConfig.Authentication users) {
         String value = secret(users)
@@ -29,18 +30,21 @@ public final class PoolerPassword {
                 .formatted(ROLE, ROLE, value);
     }
 
-    /** Returns the password from which the pooler's is derived. */
+    /** Returns the input for {@link #derive}: the superuser's password, or else the replication password. */
     public static Optional<String> secret(PgConfig.Authentication users) {
         return users.superuser().password().or(users.replication()::password).filter(given -> !given.isEmpty());
     }
 
-    /** Many iterations make it hard to guess the secret from the result. */
+    /** Derives the pooler's password. The many hash iterations make it hard to guess the secret from the result. */
     public static String derive(String secret) {
         String verifier = scram(secret, 50_000);
         return verifier.substring(verifier.lastIndexOf(':') + 1).replaceAll("\\W", "");
     }
 
-    /** With a fixed salt, the stored verifier shows whether the password is the current one. */
+    /**
+     * Returns the password's SCRAM verifier. The salt is fixed, so comparing the result with the verifier in PostgreSQL
+     * shows whether the role already has this password.
+     */
     public static String verifier(String password) {
         return scram(password, 4096);
     }

@@ -53,7 +53,7 @@ public final class EvidenceFile implements AutoCloseable {
         }
     }
 
-    /** Returns at once. The text replaces an earlier one that has not been written yet. */
+    /** Writes the text in the background. If an earlier text is still queued, that text is dropped. */
     public void save(String text) {
         writer.execute(() -> write(text));
     }

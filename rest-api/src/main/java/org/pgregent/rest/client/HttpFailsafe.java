@@ -140,7 +140,8 @@ public final class HttpFailsafe implements Failsafe {
         long seconds = response.headers()
                 .firstValueAsLong(FailsafeApi.TTL_HEADER)
                 .orElse(Settings.CONTRACT_SHORTEST_TTL.toSeconds());
-        // The position only frees WAL, so a member that sends none, or nonsense, has still accepted.
+        // The member's WAL position only lets the primary release old WAL. If the header is missing or invalid, the
+        // member has still accepted the request.
         Optional<Lsn> position = response.headers()
                 .firstValue(FailsafeApi.POSITION_HEADER)
                 .filter(text -> text.matches("[1-9]\\d{0,17}"))

@@ -225,7 +225,7 @@ public final class HttpPeers implements Peers {
         return failure.getCause() == null ? failure.toString() : reason(failure.getCause());
     }
 
-    /** Keeps a response from forging log lines or filling the log. */
+    /** Truncates a response body and replaces its newlines, so that it cannot fill the log or forge log lines. */
     static String loggable(String body) {
         return body.substring(0, Math.min(body.length(), LOGGED_MAX)).replace('\n', ' ');
     }
@@ -272,7 +272,10 @@ public final class HttpPeers implements Peers {
                 Optional.ofNullable(fields.get(SyncStatus.OBSTACLE)).map(text -> loggable(text.toString())));
     }
 
-    /** Returns false if the response names another member or system than {@code peer}, as when two share an address. */
+    /**
+     * Returns false if the response has a member name or system identifier other than that of {@code peer}. This
+     * happens when two members have the same address.
+     */
     private static boolean isOf(Peer peer, Map<String, Object> document) {
         Object system = document.get("database_system_identifier");
         return nameIn(document).map(peer.name().value()::equals).orElse(true)

@@ -47,7 +47,8 @@ public final class HttpRecoveries implements Recoveries {
         this.history = read(directory.resolve(RecoveryJson.HISTORY_FILE), RecoveryJson::parseHistory)
                 .orElse(List.of());
         this.savedRemoval = read(removalFile, RecoveryJson::parseNotice);
-        // The survivor may have replaced the CA. A query contains no secret, and a notice has its own signature.
+        // Do not verify certificates, because the node that ran 'regent recover' may have replaced the CA. This is
+        // safe: the requests contain no secret, and the recovery notices in the responses are signed.
         this.client =
                 new HttpPeers(new TlsFiles(Optional.empty(), tls.certificates(), tls.key(), tls.keyPassword(), false));
     }
@@ -55,7 +56,7 @@ public final class HttpRecoveries implements Recoveries {
     /**
      * Returns empty unless the DCS is an embedded quorum with a secret.
      *
-     * @throws PostgresException if a record cannot be read, because it may be the one that keeps this node stopped
+     * @throws PostgresException if a recovery record is unreadable; it might say that this node must stay stopped
      */
     public static Optional<Recoveries> of(Map<String, ?> dcsSettings, TlsFiles tls) throws PostgresException {
         if (!(dcsSettings.get("embedded") instanceof Map<?, ?> embedded)) {
@@ -102,7 +103,7 @@ public final class HttpRecoveries implements Recoveries {
             return StoredQuorum.read(directory).hasRemoved(serverId);
         } catch (IOException e) {
             LOG.warn(
-                    "Cannot read the quorum's servers in {}, so server {} counts as one of them: {}",
+                    "Cannot read the quorum's server list in {}; assuming server {} is still in it: {}",
                     directory,
                     serverId,
                     DataDirectory.reason(e));
@@ -140,7 +141,10 @@ public final class HttpRecoveries implements Recoveries {
                 .thenAccept(done);
     }
 
-    /** Another program may have taken over the address, so an answer without a report is not enough. */
+    /**
+     * Queries the status of a server that answered without a recovery report. The status shows whether it is an older
+     * agent, or an unrelated program that now uses the address.
+     */
     private CompletableFuture<Optional<RecoveryReport>> identifyOlderAgent(String apiUrl, Duration timeout) {
         return client.get(apiUrl, timeout).thenApply(response -> reportFromStatus(response.body()));
     }

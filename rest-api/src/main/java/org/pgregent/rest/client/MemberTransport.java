@@ -20,7 +20,7 @@ import org.pgregent.host.tls.TlsFiles;
 
 /** Carries this agent's requests to the administration API of the other members. Thread-safe. */
 public final class MemberTransport implements Transport {
-    /** The responses also carry the data of a restore or an upgrade. */
+    /** The maximum response size in bytes. It is large because restores and upgrades send data in responses. */
     private static final int BODY_MAX = 2 << 20;
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(10);
@@ -38,7 +38,10 @@ public final class MemberTransport implements Transport {
         config = next;
     }
 
-    /** An agent that lets anybody in must not lend its password or its certificate to its callers. */
+    /**
+     * Sends a request to another member. This agent's password and certificate are used only if it authenticates its
+     * own callers. Otherwise anyone could use those credentials by having a request forwarded.
+     */
     @Override
     public Transport.Response send(Endpoint.Method method, String url, Optional<String> json, Duration timeout)
             throws IOException, InterruptedException {
@@ -77,7 +80,7 @@ public final class MemberTransport implements Transport {
                         .build();
                 client = Optional.of(new Client(files, http));
             } catch (IOException e) {
-                throw new ConnectException("the TLS files of the section ctl cannot be used: " + e.getMessage());
+                throw new ConnectException("cannot use the TLS files set in the ctl section: " + e.getMessage());
             }
         }
         return client.get().http();

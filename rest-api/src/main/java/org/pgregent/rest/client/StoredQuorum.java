@@ -12,8 +12,9 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 
 /**
- * The server IDs in the committed memberships that this node's ZooKeeper server has stored. They are current without
- * {@code regent refresh}, unlike the configuration, and can be read without a majority, unlike the DCS.
+ * The server IDs in each committed version of the quorum's membership, read from the local ZooKeeper server's files.
+ * The other sources are unsuitable: the node's configuration may be outdated until {@code regent refresh}, and the DCS
+ * cannot be read without a majority.
  */
 record StoredQuorum(NavigableMap<Long, Set<Integer>> idsByVersion) {
 
@@ -40,7 +41,10 @@ record StoredQuorum(NavigableMap<Long, Set<Integer>> idsByVersion) {
                 .collect(Collectors.toSet());
     }
 
-    /** IDs only grow, so a server whose ID exceeds all stored IDs has joined while this node was down. */
+    /**
+     * Whether the server has been removed from the quorum. IDs are assigned in increasing order, so an ID above all
+     * stored ones was not removed: that server joined while this node was down.
+     */
     boolean hasRemoved(int serverId) {
         boolean wasAssigned =
                 idsByVersion.values().stream().flatMap(Set::stream).anyMatch(id -> id >= serverId);

@@ -125,7 +125,8 @@ public final class LeaderChangeTimings {
     private void enter(String phase, Cycle cycle) {
         if (inProgress.isEmpty()) {
             inProgress = leader.map(from -> new ChangeInProgress(from, cycle, phase));
-            // If the member key has expired too, writes ended long before the leader key did.
+            // If the old leader's member key is gone too, writes stopped long before the leader key expired. Count the
+            // time since the last commit as the detection phase.
             inProgress
                     .filter(change -> cycle.cluster().members().stream()
                             .noneMatch(member -> member.name().value().equals(change.from)))

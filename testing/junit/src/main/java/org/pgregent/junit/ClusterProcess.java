@@ -45,7 +45,7 @@ final class ClusterProcess {
 
     static final String BIN_DIR = "pgregent.postgres";
 
-    /** Each node has PostgreSQL's port and the REST port that others use, and the two on which they really listen. */
+    /** PostgreSQL and the REST API each need two ports: one to listen on, and one for the proxy in front of it. */
     static final int PORTS_PER_NODE = 4;
 
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
@@ -85,7 +85,7 @@ final class ClusterProcess {
         this.password = password;
     }
 
-    /** Takes the directory, then the ports of each node. */
+    /** Runs the cluster. The arguments are its directory, followed by the ports of each node. */
     public static void main(String[] arguments) throws IOException, InterruptedException {
         PrintStream replies = System.out;
         System.setOut(System.err);

@@ -189,7 +189,7 @@ public final class RegentCluster implements BeforeAllCallback, AfterAllCallback,
     private void requireNotRunning() {
         if (running.isPresent()) {
             throw new IllegalStateException(
-                    "the cluster is already running: change its settings where its field is declared");
+                    "the cluster is already running: configure it where you declare the test field");
         }
     }
 

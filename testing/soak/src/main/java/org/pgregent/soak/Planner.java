@@ -23,7 +23,10 @@ record Planner(Choices choices) {
         return new Step(Optional.of(operation), withFault ? Optional.of(fault) : Optional.empty(), variant);
     }
 
-    /** Some operations are possible only after another has completed, so faults must not prevent that for good. */
+    /**
+     * Whether the operation was tried but has never completed. Some operations depend on an earlier one, so faults must
+     * not interrupt every attempt.
+     */
     private static boolean wasAlwaysInterrupted(OperationType type, List<StepResult> past) {
         boolean wasTried =
                 past.stream().anyMatch(result -> result.step().operation().equals(Optional.of(type)));

@@ -64,7 +64,7 @@ final class Soak {
                 .toList();
     }
 
-    /** Throws if a check fails, or if a command fails without a fault. */
+    /** Runs one step. Throws if a check fails, or if a command fails although no fault was injected. */
     void run(Step step) throws Exception {
         Instant began = Instant.now();
         System.out.printf("%tT  %-38s", began.atZone(ZoneOffset.UTC), step);
@@ -108,7 +108,7 @@ final class Soak {
         return succeeded ? StepResult.Outcome.COMPLETED : StepResult.Outcome.INTERRUPTED;
     }
 
-    /** Returns when the fault is repaired, and false if it has made a command fail. */
+    /** Runs the operation during a fault, and waits for the repair. Returns false if the fault made a command fail. */
     private boolean runUnderFault(Operation operation, Step step) throws Exception {
         FutureTask<Void> fault = new FutureTask<>(() -> {
             inject(step);
@@ -133,7 +133,7 @@ final class Soak {
         if (step.fault().isEmpty()) {
             return;
         }
-        // The fault runs on another thread than the operation, so it needs choices of its own.
+        // The fault needs its own random generator, because it runs concurrently with the operation.
         Choices choices = new Choices(-step.variant());
         choices.pause(1, step.operation().map(type -> type.usualSeconds).orElse(1));
         Instant began = Instant.now();

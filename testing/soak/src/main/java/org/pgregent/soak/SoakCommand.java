@@ -57,7 +57,7 @@ public final class SoakCommand implements Callable<Integer> {
     private volatile String verdict = "The soak was interrupted.";
 
     public static void main(String[] arguments) {
-        // The drivers report every lost connection, which commands.log has too.
+        // Silence the JDBC drivers. They log every lost connection, and commands.log already records those.
         LogManager.getLogManager().reset();
         System.exit(new CommandLine(new SoakCommand())
                 .setParameterExceptionHandler((error, given) -> refuse(error.getMessage() + "; see --help"))
@@ -117,7 +117,7 @@ public final class SoakCommand implements Callable<Integer> {
         verdict = "FAILED: " + failure.getMessage();
         System.out.println(verdict + "\nTo repeat this: " + Page.repetition(soak.results()));
         if (keep) {
-            System.out.println("Until Ctrl-C, use: docker exec -it "
+            System.out.println("The cluster runs until you press Ctrl-C. To log in: docker exec -it "
                     + soak.cluster().site().name() + "-n1 bash");
             Thread.currentThread().join();
         }

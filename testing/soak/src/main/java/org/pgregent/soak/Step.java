@@ -20,7 +20,7 @@ record Step(Optional<OperationType> operation, Optional<Fault> fault, int varian
 
     private static final Pattern FORM = Pattern.compile("([a-z-]+)(?:\\+([a-z-]+))?(?::(\\d{1,9}))?");
 
-    /** Reads what {@link #toString} writes. The variant is used if the text has none. */
+    /** Parses the format of {@link #toString}. {@code variant} is the default for a text without a ":number" suffix. */
     static Step parse(String text, int variant) {
         Matcher parts = FORM.matcher(text);
         if (parts.matches()) {

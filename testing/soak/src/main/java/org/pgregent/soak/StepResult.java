@@ -8,9 +8,9 @@ import org.pgregent.soak.fault.Fault;
 import org.pgregent.soak.operation.OperationType;
 
 /**
- * What has become of a step.
+ * The result of one step.
  *
- * @param strike empty if the step has no fault, or if that has hit nothing
+ * @param strike the injected fault; empty if the step has no fault, or the fault found no target
  * @param remedies the commands that were run because {@code health} advised them
  */
 record StepResult(Step step, Period period, Outcome outcome, Optional<Strike> strike, List<String> remedies) {

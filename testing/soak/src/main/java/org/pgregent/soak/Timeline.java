@@ -31,7 +31,7 @@ final class Timeline {
     private final List<StepResult> results;
     private final Period whole;
 
-    /** From the moment at which the application wanted to write until its next commit, including all retries. */
+    /** How long the application waited for each commit, from its first attempt and including all retries. */
     private final List<Period> waits = new ArrayList<>();
 
     private final StringBuilder shapes = new StringBuilder();

@@ -31,7 +31,7 @@ public final class ClusterConnector implements AutoCloseable {
         this.dcsOpener = dcsOpener;
     }
 
-    /** A member that publishes an http URL must not receive the password in clear text. */
+    /** Wraps the client so that it refuses http URLs, over which the password would be sent in clear text. */
     private static MemberApi withTlsOnly(MemberApi api) {
         return (method, url, body, timeout) -> {
             if (!url.startsWith("https://")) {

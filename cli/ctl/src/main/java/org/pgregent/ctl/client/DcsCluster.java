@@ -155,7 +155,8 @@ public final class DcsCluster implements Cluster {
     public void remove() throws CtlException {
         try {
             ClusterView before = view();
-            // No node is elected without the initialize key, and none while the leader key exists.
+            // Delete /initialize first and /leader last, so that no node is elected during the removal. An election
+            // happens only if /initialize exists and /leader does not.
             List<String> keys = snapshot().entries().keySet().stream()
                     .sorted(Comparator.comparing(
                             key -> key.equals(layout.initialize()) ? 0 : key.equals(layout.leader()) ? 2 : 1))
@@ -163,7 +164,8 @@ public final class DcsCluster implements Cluster {
             for (String key : keys) {
                 dcs.delete(key, Expect.anything(), TIMEOUT);
             }
-            // The agents must be able to tell this from a loss of the DCS, after which they keep what they know.
+            // Record that the cluster was removed on purpose. Otherwise the agents would assume that the DCS has lost
+            // its data, and would keep their saved state of the cluster.
             if (before.floors().isPresent() || before.evidence().removedAt() > 0) {
                 long time =
                         Math.max(System.currentTimeMillis(), before.evidence().removedAt() + 1);

@@ -29,7 +29,10 @@ public final class HttpMemberApi implements MemberApi {
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(3);
 
-    /** For HttpClient, connecting includes the TLS handshake, which takes a new JVM seconds on a busy machine. */
+    /**
+     * HttpClient's connect timeout also covers the TLS handshake. In a newly started JVM on a busy machine, the
+     * handshake can take several seconds.
+     */
     private static final Duration HANDSHAKE_TIMEOUT = Duration.ofSeconds(10);
 
     private static final int BODY_MAX = 4 << 20;
@@ -112,7 +115,8 @@ public final class HttpMemberApi implements MemberApi {
         if (context.isEmpty()) {
             ReloadingTls tls = ReloadingTls.of(files());
             Optional<Path> own = config.text("restapi.certfile").map(Path::of);
-            // This node's agent must be able to report that its certificate has expired.
+            // Accept this node's own certificate even if it has expired. Otherwise regentctl could not reach the local
+            // agent, which reports the expiry.
             context = Optional.of(
                     own.isPresent() && files().verify() ? CertificateDates.ignoredFor(own.get(), tls) : tls.context());
         }

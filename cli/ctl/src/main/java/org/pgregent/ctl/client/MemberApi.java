@@ -56,7 +56,10 @@ public interface MemberApi {
         return send("GET", url, Optional.empty(), SHORT_TIMEOUT);
     }
 
-    /** Asks for the error behind the answer to a restart, whose own text is Patroni's and names no cause. */
+    /**
+     * Asks the agent why PostgreSQL did not start after a restart request. The response to that request says only
+     * "restart failed", as Patroni's does.
+     */
     default Optional<String> startFailure(String url, Answer restart) {
         try {
             return restart.body().equals("restart failed")
@@ -70,7 +73,7 @@ public interface MemberApi {
         }
     }
 
-    /** Returns the transport with which the administration API uses these credentials and certificates. */
+    /** Adapts this client, with its credentials and certificates, to the administration API's {@link Transport}. */
     default Transport transport() {
         return (method, url, json, timeout) -> {
             Optional<Map<String, Object>> body =

@@ -12,9 +12,9 @@ import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.host.Deadline;
 
 /**
- * The included poolers, according to a health report.
+ * The state of the PgBouncer instances that the agents run, taken from a health report.
  *
- * @param missing the members whose pooler does not serve
+ * @param missing the members whose pooler does not accept clients
  */
 public record Poolers(List<HostPort> serving, List<String> missing, List<String> problems) {
 
@@ -64,7 +64,7 @@ public record Poolers(List<HostPort> serving, List<String> missing, List<String>
         return poolers;
     }
 
-    /** Waits for up to half a minute until all members' poolers serve. */
+    /** Waits for up to 30 seconds until the pooler of every member accepts clients. */
     public static Poolers await(ClusterState state, MemberApi api) throws CtlException {
         Poolers poolers = of(state, api);
         Deadline deadline = Deadline.in(Duration.ofSeconds(30));
@@ -79,7 +79,10 @@ public record Poolers(List<HostPort> serving, List<String> missing, List<String>
         return poolers;
     }
 
-    /** Each pooler leads to the primary, so the URL needs no target_session_attrs. */
+    /**
+     * Returns a connection URL that lists the working poolers. It needs no target_session_attrs, because every pooler
+     * forwards to the primary.
+     */
     public String url(ClientConfig config) {
         return serving.stream()
                         .map(HostPort::toString)

@@ -50,7 +50,7 @@ public final class QuorumAdmin {
         }
     }
 
-    /** Returns the list in this node's file. */
+    /** Reads the list of the quorum's servers from this node's local file. */
     public ServerList local() throws CtlException {
         try {
             return ServerList.parse(Files.readString(file));
@@ -59,7 +59,7 @@ public final class QuorumAdmin {
         }
     }
 
-    /** Returns the list in the DCS, or this node's if that is newer. It changes nothing. */
+    /** Returns the newer of two server lists: the one in the DCS and this node's. It writes neither. */
     public ServerList newest() throws CtlException {
         Optional<DcsSnapshot.Entry> entry = read(KEY);
         ServerList own = local();

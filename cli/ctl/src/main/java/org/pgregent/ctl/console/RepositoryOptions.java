@@ -39,7 +39,7 @@ public final class RepositoryOptions {
         return encrypt || location.startsWith("s3:");
     }
 
-    /** Asks for the secrets that the environment lacks. */
+    /** Returns the repository's location and credentials. Prompts for each secret that is not in the environment. */
     public RepositoryAccess access(String location, boolean isNew, Terminal terminal, Map<String, String> environment)
             throws CtlException {
         Optional<RepositoryAccess.S3> s3 = Optional.empty();

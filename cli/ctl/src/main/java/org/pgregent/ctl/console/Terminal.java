@@ -120,7 +120,10 @@ public final class Terminal {
         err.flush();
     }
 
-    /** Replaces control characters, with which a member's name or answer could operate the terminal. Colors stay. */
+    /**
+     * Replaces control characters with "?", so that text from another machine cannot manipulate the terminal. Color
+     * codes are kept.
+     */
     public static String harmless(String text) {
         return CONTROL.matcher(text).replaceAll("?");
     }

@@ -82,7 +82,7 @@ public final class KubectlStatefulSet implements Nodes {
         for (JsonNode row : json(ctl(pod, "list", "-f", "json"))) {
             String state = row.path("State").asText();
             if (!row.path("Member").asText().matches("[a-z0-9][a-z0-9.-]*")) {
-                // The name becomes an argument of kubectl, so it must be that of a pod.
+                // Skip a member whose name is not a valid pod name, because the name is passed to kubectl.
                 continue;
             }
             if (row.path("Role").asText().equals("Leader") && state.equals("running")) {

@@ -8,8 +8,8 @@ import java.util.Optional;
 /**
  * The backups in the repository, and the times that can be restored.
  *
- * @param ranges the latest first
- * @param backups the oldest first
+ * @param ranges the time ranges that can be restored, the latest first
+ * @param backups the backups, the oldest first
  * @param drill the last successful drill
  * @param program the command line that runs pgBackRest on the repository
  */
@@ -19,11 +19,11 @@ public record BackupList(List<Range> ranges, List<Entry> backups, Optional<Drill
     public record Drill(Instant time, long seconds) {}
 
     public enum Ending {
-        /** The cluster still adds to the range. */
+        /** The cluster is still archiving WAL that extends this range. */
         OPEN,
-        /** The cluster has gone on with other data. */
+        /** The range no longer grows, for example because a restore or an upgrade has replaced the data. */
         CLOSED,
-        /** The history goes on, but its next WAL is missing. */
+        /** The range ends because the WAL that follows it is missing from the archive. */
         GAP
     }
 

@@ -1,7 +1,7 @@
 package org.pgregent.admin.model;
 
 /**
- * The consent to one plan. It is refused if the cluster's data, or anything else that the plan relies on, has changed.
+ * A request to carry out a plan. It is refused if the data generation, or another basis of the plan, has changed.
  *
  * @param id the ID that the operation gets, so that a repeated confirmation does not run it again
  * @param member the member that has made the plan

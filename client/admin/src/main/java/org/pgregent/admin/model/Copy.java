@@ -11,7 +11,7 @@ import java.util.List;
 public record Copy(
         String member, RestoredContent content, String socketDirectory, int port, String user, String summary)
         implements Result {
-    /** Returns the options with which psql and pg_dump connect, if the agent's user runs them. */
+    /** Returns the options that connect psql or pg_dump to the copy. Run these programs as the agent's OS user. */
     public List<String> clientOptions() {
         return List.of("-h", socketDirectory, "-p", Integer.toString(port), "-U", user);
     }

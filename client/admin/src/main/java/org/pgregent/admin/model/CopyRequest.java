@@ -3,7 +3,7 @@ package org.pgregent.admin.model;
 import java.util.Optional;
 
 /**
- * The restore of a copy beside the cluster, which stays as it is.
+ * A request to restore a backup as a separate database server. The running cluster is not changed.
  *
  * @param member the member that gets the copy; by default the leader
  * @param formerRepository the location of a repository that was given up after a rotation

@@ -2,7 +2,7 @@ package org.pgregent.admin.model;
 
 import java.util.Optional;
 
-/** The work has begun, and has then failed or was canceled. The message says what it has left. */
+/** The operation started, but then failed or was canceled. The message describes the state that it left behind. */
 public final class FailedException extends AdminException {
     private static final long serialVersionUID = 1L;
 

@@ -7,7 +7,7 @@ import java.util.Optional;
  * A problem of the cluster, and its remedy.
  *
  * @param check the name of the check that has found it. Later versions may add checks
- * @param about the member whose loss would explain the problem
+ * @param about the member concerned, if the problem could simply be a result of that member being down
  */
 public record HealthProblem(String check, Severity severity, String problem, String remedy, Optional<String> about) {
     public enum Severity {
@@ -15,7 +15,7 @@ public record HealthProblem(String check, Severity severity, String problem, Str
         CRITICAL,
         @JsonEnumDefaultValue
         WARNING,
-        /** The operator may have chosen this, so the cluster still counts as OK. */
+        /** The condition may be intentional, so the cluster still counts as OK. */
         NOTICE
     }
 }

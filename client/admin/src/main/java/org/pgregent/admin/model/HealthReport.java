@@ -9,9 +9,9 @@ import java.util.Optional;
 /**
  * Whether the cluster accepts writes, and what is wrong with it.
  *
- * @param forecast what happens next, or after the loss of the primary
+ * @param forecast what the cluster will do next, or what it would do if the primary failed
  * @param status the severity of the first problem, for a monitoring system
- * @param problems causes before their effects
+ * @param problems the problems found, with causes listed before their effects
  * @param dcsServing how many of the DCS's servers work
  */
 public record HealthReport(
@@ -29,7 +29,7 @@ public record HealthReport(
         OK,
         @JsonProperty("DEGRADED")
         DEGRADED,
-        /** No node commits. */
+        /** No node can commit transactions. */
         @JsonProperty("DOWN")
         DOWN,
         @JsonProperty("UNKNOWN")
@@ -49,8 +49,8 @@ public record HealthReport(
      *
      * @param answers whether its agent answers
      * @param postgres what its server does, such as "commits", "standby" or "stopped"
-     * @param diskFree in bytes
-     * @param poolerPort present if its pooler serves
+     * @param diskFree the free disk space in bytes
+     * @param poolerPort the port of its pooler, if the pooler accepts clients
      */
     public record NodeHealth(
             boolean answers,

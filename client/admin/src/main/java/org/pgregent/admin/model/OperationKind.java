@@ -33,7 +33,7 @@ public enum OperationKind {
         this.description = description;
     }
 
-    /** Returns a noun phrase without an article. */
+    /** Returns the name for use in messages, such as "rolling restart". */
     public String description() {
         return description;
     }

@@ -35,7 +35,7 @@ public record OperationStatus(
         REFUSED,
         FAILED,
         CANCELED,
-        /** The agent has lost track of the work, as after its restart. */
+        /** The outcome is unknown, for example because the agent was restarted during the operation. */
         @JsonEnumDefaultValue
         UNKNOWN
     }

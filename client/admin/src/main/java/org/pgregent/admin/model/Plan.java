@@ -9,7 +9,7 @@ import java.util.List;
  * @param kind the operation that the confirmation starts
  * @param losses what will be lost
  * @param notes what else the operator should know
- * @param expires a plan also becomes invalid if the agent that has made it is restarted
+ * @param expires when the plan becomes invalid. A restart of the agent that made the plan also invalidates it
  */
 public record Plan(
         OperationKind kind,

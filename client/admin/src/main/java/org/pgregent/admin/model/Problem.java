@@ -15,7 +15,10 @@ public record Problem(Reason reason, String message, Optional<String> operation)
         INVALID(400),
         /** The password is missing or wrong. */
         UNAUTHENTICATED(401),
-        /** The caller's address or certificate is not admitted, or the agent requires no password. */
+        /**
+         * The caller's address or certificate is not allowed, or the request needs a password and the agent has none
+         * configured.
+         */
         FORBIDDEN(403),
         /** There is no such operation, member or copy. */
         NOT_FOUND(404),

@@ -3,11 +3,11 @@ package org.pgregent.admin.model;
 import java.util.Optional;
 
 /**
- * A place for backups and archived WAL.
+ * The location and the credentials of a repository, which stores backups and archived WAL.
  *
  * @param location s3://BUCKET/PATH, or the absolute path of a directory that is mounted on every node
  * @param s3 required for a location in S3
- * @param passphrase it encrypts the repository. Store it outside the cluster
+ * @param passphrase the passphrase that encrypts the repository. Store it outside the cluster
  */
 public record RepositoryAccess(String location, Optional<S3> s3, Optional<Secret> passphrase) {
     /**

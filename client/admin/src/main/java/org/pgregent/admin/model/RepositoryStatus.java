@@ -6,8 +6,9 @@ import java.util.Optional;
 /**
  * The repository that an agent uses.
  *
- * @param id it changes whenever backups are enabled, and is absent while they are disabled
- * @param trusted false after a rotation, because a thief may have the repository's keys
- * @param former the locations of the untrusted repositories that were given up
+ * @param id a new ID is assigned each time backups are enabled. It is absent while they are disabled
+ * @param trusted false after the cluster's secrets were rotated, because whoever stole them may also have the
+ *     repository's keys
+ * @param former the locations of untrusted repositories that the cluster no longer uses
  */
 public record RepositoryStatus(Optional<String> id, Optional<String> location, boolean trusted, List<String> former) {}

@@ -6,9 +6,9 @@ import java.util.Optional;
 /**
  * What is restored from a repository.
  *
- * @param time by default, the end of the archive
+ * @param time the point in time to restore; by default the end of the WAL archive
  * @param backup the label of the backup to begin with, instead of the latest that is suitable
- * @param timeline the history to follow, instead of the one that was current at the time
+ * @param timeline the timeline to follow; by default the one that was current at the requested time
  * @param acceptGap restore as much as possible, even if the archive lacks WAL before that time
  */
 public record RestoreTarget(

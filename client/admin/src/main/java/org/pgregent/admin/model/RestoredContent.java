@@ -6,10 +6,11 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /**
- * What a recovery has produced, which may be less than was requested.
+ * Describes the data that a restore has produced. The data may end earlier than was requested.
  *
  * @param target what was requested
- * @param atTarget whether it has found a commit after the requested time, so that a repetition could not get more
+ * @param atTarget whether recovery stopped at a commit after the requested time. If so, repeating the restore would not
+ *     recover more data
  * @param asOf the time of the last transaction that was replayed, or the backup's start if there was none
  * @param timeline the timeline on which the recovery has ended
  * @param warnings sentences that the operator must see before relying on the data
@@ -23,7 +24,10 @@ public record RestoredContent(
         return new RestoredContent(target, atTarget, asOf, timeline, backup, List.copyOf(all));
     }
 
-    /** Returns a sentence about the subject, such as "The copy", and a line for each warning. */
+    /**
+     * Describes the restored data in one sentence, followed by a line for each warning. The sentence begins with
+     * {@code subject}, such as "The copy".
+     */
     public String describe(String subject) {
         return "%s has the commits up to %s (timeline %s, from the backup %s)."
                         .formatted(subject, asOf, timeline, backup)

@@ -7,7 +7,7 @@ import java.util.List;
  *
  * @param obstacles the reasons why the upgrade is impossible, with their remedies
  * @param lags whether this standby cannot be upgraded in place, and must be cloned afterwards
- * @param holdMegabytes how much WAL the member can retain for a held standby
+ * @param holdMegabytes how much WAL the member can retain for the held standby, which stays on the old version
  * @param lostSlots on the primary, the logical slots that cannot be carried over
  * @param pauseSeconds on the primary, the predicted time without writes
  */

@@ -5,10 +5,12 @@ import java.util.Optional;
 /**
  * The upgrade of all nodes to another major version of PostgreSQL.
  *
- * @param hold the standby that keeps the old version as a way back; by default one of at least two
- * @param noHold upgrade all standbys at once, so that there is no way back
- * @param holdHours when the held standby is upgraded too; by default after 24 hours
- * @param maxPauseSeconds abort if the conversion takes longer; by default a minute more than three times the prediction
+ * @param hold the standby that stays on the old version, so that the upgrade can be undone. By default, one is chosen
+ *     if the cluster has at least two standbys
+ * @param noHold upgrade all standbys at once, so that the upgrade cannot be undone
+ * @param holdHours after how many hours the held standby is upgraded too; by default 24
+ * @param maxPauseSeconds abort if the conversion takes longer than this; by default three times the predicted time,
+ *     plus one minute
  * @param dropLogicalSlots accept the loss of the logical slots that cannot be carried over
  * @param trustSchema accept that pg_upgrade can run the functions of ordinary users as a superuser
  * @param noDrain disconnect the clients instead of waiting for their transactions

@@ -1,7 +1,8 @@
 package org.pgregent.admin.model;
 
 /**
- * The return to the held standby's old version, which discards all commits since the upgrade.
+ * A request to undo a major upgrade by returning to the standby that was held on the old version. All commits since the
+ * upgrade are lost.
  *
  * @param noDrain disconnect the clients instead of waiting for their transactions
  */

@@ -21,10 +21,10 @@ import org.pgregent.admin.model.RefusedException;
 import org.pgregent.host.net.FailureMessages;
 
 /**
- * Calls one agent, and turns every other answer than a success into the fitting exception.
+ * Sends requests to one agent, and converts each unsuccessful response into the matching exception.
  *
  * @param url the scheme, the host and the port of its REST API
- * @param name what messages call the agent
+ * @param name the name of the agent in error messages
  */
 public record AgentClient(Transport transport, String url, String name) {
     private static final int QUOTED_MAX = 200;
@@ -82,7 +82,10 @@ public record AgentClient(Transport transport, String url, String name) {
                 || wasNotSent(failure.getCause());
     }
 
-    /** Interprets the answer of Patroni, of an older agent, or of a proxy. Patroni answers any GET with its status. */
+    /**
+     * Returns the exception for a response that does not come from this API, but from Patroni, an older agent or a
+     * proxy. Even a success can be such a response, because Patroni answers any GET with its status.
+     */
     private AdminException foreignAnswer(Transport.Response response, boolean changes, Optional<String> id) {
         String body = response.body().strip().replaceAll("\\p{Cc}", " ");
         String answer = "%s has answered with status %s (%s)"

@@ -38,8 +38,8 @@ import org.pgregent.admin.model.Secret;
 
 /**
  * Converts records to and from JSON. A field may be missing if it is an Optional, a collection, a boolean or a number.
- * Requests are read strictly, so that a misspelled option is not ignored. Everything else may come from a later
- * version.
+ * An unknown field in a request is an error, so that a misspelled option is noticed. Unknown fields in responses and
+ * files are ignored, because a later version of pgregent may have written them.
  */
 public final class ApiJson {
     private static final ObjectMapper MAPPER = JsonMapper.builder()
@@ -86,7 +86,7 @@ public final class ApiJson {
         }
     }
 
-    /** Returns the record as it would be parsed from its JSON, but with each {@link Secret} masked. */
+    /** Returns the JSON fields of the record as a map, with each {@link Secret} masked. */
     public static Map<String, Object> fields(Record value) {
         try {
             return object(MASKING.writeValueAsString(value));
@@ -126,7 +126,7 @@ public final class ApiJson {
         return value;
     }
 
-    /** Jackson's own messages quote values, which may be secrets. */
+    /** Describes a parse error. Jackson's own message is not used, because it quotes values that may be secrets. */
     private static String describe(IOException failure) {
         if (failure instanceof ValueInstantiationException
                 && failure.getCause() instanceof IllegalArgumentException invalid) {

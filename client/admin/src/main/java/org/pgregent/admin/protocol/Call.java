@@ -7,8 +7,9 @@ import java.util.Optional;
 /**
  * A request, with the query parameters that all actions have in common.
  *
- * @param id the ID for the operation that it starts. A second request with this ID returns the same operation
- * @param only the member that must answer by itself. Agents set this when they pass a request on
+ * @param id the ID for the operation that the request starts. A second request with this ID returns the same operation
+ * @param only the member that must handle the request itself, without forwarding it. An agent sets this when it
+ *     forwards a request
  */
 public record Call<Q extends Record>(Q request, Optional<String> id, Optional<String> only) {
     public static final String ID_PARAMETER = "id";

@@ -28,9 +28,9 @@ public record Endpoint<Q extends Record, R extends Record>(
     public enum Access {
         /** The local host, a member, an administrator, or a caller with a token for the status page. */
         VIEWER,
-        /** A caller that passes all checks that the agent is configured with. */
+        /** A caller that passes all access checks that are configured for the REST API. */
         ADMINISTRATOR,
-        /** The same, but only if those checks include a password or a client certificate. */
+        /** Like {@link #ADMINISTRATOR}, but the access checks must include a password or a client certificate. */
         AUTHENTICATED
     }
 

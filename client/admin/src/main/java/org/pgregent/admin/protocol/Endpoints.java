@@ -36,7 +36,10 @@ import org.pgregent.admin.model.UpgradeRequest;
 import org.pgregent.admin.model.WayBackRequest;
 import org.pgregent.admin.protocol.Endpoint.Empty;
 
-/** The actions for operators and their programs. The OpenAPI description is generated from them and their comments. */
+/**
+ * The public endpoints of the administration API. The OpenAPI description is generated from these constants and their
+ * comments.
+ */
 public final class Endpoints {
     /**
      * Names an operation.
@@ -135,15 +138,15 @@ public final class Endpoints {
     public static final Endpoint<Empty, GenerationStatus> GENERATION =
             get("generation", AUTHENTICATED, Empty.class, GenerationStatus.class);
 
-    /** Tries a repository on all members, and plans to use it. */
+    /** Tests a backup repository on all members, and creates a plan to enable backups to it. */
     public static final Endpoint<EnableBackups, OperationStatus> PLAN_ENABLE_BACKUPS =
             start("plans/enable-backups", AUTHENTICATED, EnableBackups.class, Plan.class);
 
-    /** Plans the end of backups and archiving. The repository stays as it is. */
+    /** Creates a plan to disable backups and WAL archiving. Nothing is deleted from the repository. */
     public static final Endpoint<Empty, OperationStatus> PLAN_DISABLE_BACKUPS =
             start("plans/disable-backups", AUTHENTICATED, Empty.class, Plan.class);
 
-    /** Plans to declare that nobody else has had the repository's keys. */
+    /** Creates a plan to mark the repository as trusted. Confirm it only if the repository's keys were not stolen. */
     public static final Endpoint<Empty, OperationStatus> PLAN_TRUST_REPOSITORY =
             start("plans/trust-repository", AUTHENTICATED, Empty.class, Plan.class);
 
@@ -155,11 +158,13 @@ public final class Endpoints {
     public static final Endpoint<UpgradeRequest, OperationStatus> PLAN_UPGRADE =
             start("plans/upgrade", AUTHENTICATED, UpgradeRequest.class, Plan.class);
 
-    /** Checks the held standby, and plans the return to its old version. */
+    /**
+     * Checks the standby that was held on the old version, and creates a plan to return the cluster to that version.
+     */
     public static final Endpoint<WayBackRequest, OperationStatus> PLAN_UPGRADE_BACK =
             start("plans/upgrade-back", AUTHENTICATED, WayBackRequest.class, Plan.class);
 
-    /** Plans to upgrade the held standby too, which gives up the way back. */
+    /** Creates a plan to upgrade the standby that was held on the old version. The upgrade then cannot be undone. */
     public static final Endpoint<Empty, OperationStatus> PLAN_FINISH_UPGRADE =
             start("plans/finish-upgrade", AUTHENTICATED, Empty.class, Plan.class);
 

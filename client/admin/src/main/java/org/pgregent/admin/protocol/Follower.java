@@ -17,7 +17,7 @@ public final class Follower {
     private static final Duration FIRST_INTERVAL = Duration.ofMillis(50);
     private static final Duration INTERVAL_MAX = Duration.ofMillis(500);
 
-    /** This outlasts a failover, or the restart of an agent. */
+    /** How long to keep polling while no agent answers. It is longer than a failover or the restart of an agent. */
     private static final Duration SILENCE_MAX = Duration.ofMinutes(1);
 
     public interface Source {
@@ -32,7 +32,7 @@ public final class Follower {
         this.progress = progress;
     }
 
-    /** Returns the result, or throws the exception for the operation's problem. */
+    /** Waits for the operation to finish, and returns its result. If it has failed, throws the matching exception. */
     public <R extends Result> R await(OperationStatus first, Class<R> type, Deadline deadline)
             throws AdminException, InterruptedException {
         OperationStatus status = first;

@@ -22,7 +22,7 @@ public final class PeerEndpoints {
      * The parts of a proposed configuration that a member can check.
      *
      * @param parameters the changed parameters of PostgreSQL
-     * @param pooler that section, if it has changed
+     * @param pooler the pooler section of the configuration, if it has changed
      */
     public record ConfigProposal(Map<String, Object> parameters, Map<String, Object> pooler) {
         public boolean isEmpty() {
@@ -38,14 +38,14 @@ public final class PeerEndpoints {
     public record ConfigFindings(List<String> errors, Optional<String> incomplete) {}
 
     /**
-     * Names the file in which each node keeps the options of a repository.
+     * Identifies a backup repository. The ID also names the file in which each node keeps the repository's options.
      *
      * @param owner the ID by which the repository knows this cluster
      */
     public record RepositoryRef(String id, Optional<String> owner) {
         public RepositoryRef {
             if (!id.matches("r[0-9a-f]{1,32}")) {
-                throw new IllegalArgumentException("the ID of a repository is an r and up to 32 hexadecimal digits");
+                throw new IllegalArgumentException("a repository ID must be 'r' and 1 to 32 hexadecimal digits");
             }
         }
     }
@@ -53,13 +53,13 @@ public final class PeerEndpoints {
     /** The lines of pgBackRest's configuration that are the same on all nodes. */
     public record RepositoryKeys(List<Secret> lines) {}
 
-    /** A repository that a member is to save and to try. */
+    /** Asks a member to save the settings of a backup repository and to test its access. */
     public record RepositoryTrial(RepositoryRef ref, RepositoryAccess access, int keepDays) {}
 
     /**
      * What a member has found in a repository, and in its own settings for archiving.
      *
-     * @param unexposed whether the repository is empty, and none of the member's former keys opens it
+     * @param unexposed true if the repository is empty and cannot be opened with any key that the member used earlier
      * @param needsRestart whether archive_mode is off
      * @param hasArchive whether the member already archives WAL somewhere
      */
@@ -93,7 +93,7 @@ public final class PeerEndpoints {
     public record OldDataRemoval(long generation, List<OldDirectory> directories) {}
 
     /**
-     * A position in the new data of a restore or an upgrade.
+     * A position in the files that a restore or an upgrade has produced, from which a member continues its download.
      *
      * @param entry the number of a file
      */
@@ -105,7 +105,7 @@ public final class PeerEndpoints {
         }
     }
 
-    /** A compressed part of the new data, and the position of the next one. */
+    /** A compressed chunk of the restored or upgraded files, and the position of the next chunk. */
     public record Piece(byte[] content, int nextEntry, long nextOffset, boolean last) {}
 
     /** Checks a proposed configuration, and changes nothing. */
@@ -121,7 +121,7 @@ public final class PeerEndpoints {
     public static final Endpoint<RepositoryRef, RepositoryKeys> REPOSITORY_KEYS =
             post("peer/repository/keys", AUTHENTICATED, RepositoryRef.class, RepositoryKeys.class);
 
-    /** Saves the keys of a repository, and tries them. The primary also creates the cluster's place there. */
+    /** Saves the keys of a repository, and tests them. The primary also initializes the repository for this cluster. */
     public static final Endpoint<RepositoryTrial, RepositoryFindings> TRY_REPOSITORY =
             post("peer/repository/try", AUTHENTICATED, RepositoryTrial.class, RepositoryFindings.class);
 

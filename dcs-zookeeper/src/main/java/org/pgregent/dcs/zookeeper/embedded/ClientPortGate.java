@@ -55,7 +55,10 @@ final class ClientPortGate {
 
     private static final Logger LOG = LoggerFactory.getLogger(ClientPortGate.class);
 
-    /** The limits before authentication. The requests for a session and for authentication have about 100 bytes. */
+    /**
+     * Limits for a client that has not authenticated yet. A genuine session request or authentication request is only
+     * about 100 bytes long.
+     */
     private static final int REQUEST_BYTES_MAX = 4096;
 
     private static final int REQUESTS_MAX = 64;
@@ -69,7 +72,10 @@ final class ClientPortGate {
     /** A request begins with its length, its number and its type. */
     private static final int HEADER_BYTES = 12;
 
-    /** The leader assigns a transaction ID twice if it cannot parse one of these, and then commits nothing more. */
+    /**
+     * The write requests, which the gate parses before it passes them on. If the ZooKeeper leader receives a write that
+     * it cannot parse, it assigns a transaction ID twice and then stops committing.
+     */
     private static final Map<Integer, Supplier<Record>> WRITES = Map.ofEntries(
             Map.entry(OpCode.create, CreateRequest::new),
             Map.entry(OpCode.create2, CreateRequest::new),
@@ -122,7 +128,10 @@ final class ClientPortGate {
         return Arrays.copyOf(settings.sign("session " + session), PASSWORD_BYTES);
     }
 
-    /** Returns a copy of the frame with another password after the session ID at {@code id}. */
+    /**
+     * Returns a copy of the frame with its session password replaced. {@code id} is the offset of the session ID, which
+     * the password follows.
+     */
     private static ByteBuf withPassword(ByteBuf frame, int id, byte[] password) {
         int start = id + Long.BYTES;
         int end = start + Integer.BYTES + frame.getInt(start);
@@ -152,8 +161,8 @@ final class ClientPortGate {
         private long session;
 
         /**
-         * Signs the password in the response to the request for a session. Another thread sends that, so the replies to
-         * later requests can overtake it, and must wait here.
+         * Adds the signature to the password in the response that grants a session. That response must reach the client
+         * first, but another thread sends it, so replies to later requests are held back until it is written.
          */
         final ChannelHandler signer = new ChannelOutboundHandlerAdapter() {
             private final List<Runnable> overtaking = new ArrayList<>();
@@ -166,7 +175,8 @@ final class ClientPortGate {
                     context.write(message, promise);
                     return;
                 }
-                // The response has the protocol version 0 where a reply has its request's number, which is never 0.
+                // The second int tells the frames apart. In the session response it is the protocol version, 0. In any
+                // other reply it is the request's number, which is never 0.
                 if (frame.getInt(Integer.BYTES) != 0) {
                     overtaking.add(() -> context.write(frame, promise));
                     return;
@@ -234,8 +244,8 @@ final class ClientPortGate {
             if (MessageDigest.isEqual(signature, signature(requested))) {
                 out.add(withPassword(frame, REQUESTED_ID, Arrays.copyOf(password, PASSWORD_BYTES)));
             } else if (server != null && server.isRunning()) {
-                // An agent's saved session is from before a change of the secret. A response with zeros means
-                // "expired".
+                // The signature is wrong, as when an agent saved its session under an older secret. A response of
+                // zeros tells the client that the session has expired.
                 ignoring = true;
                 context.writeAndFlush(Unpooled.buffer()
                         .writeInt(GRANTED_ID + Long.BYTES + PASSWORD_BYTES + 1)
@@ -255,7 +265,9 @@ final class ClientPortGate {
             return authenticated;
         }
 
-        /** Answers as an ACL would, so that an agent with the wrong secret can name the cause. */
+        /**
+         * Answers with NoAuth, as an ACL would, so that an agent with the wrong secret can report why it was refused.
+         */
         private void refuse(ChannelHandlerContext context, ByteBuf frame) throws IOException {
             if (++requests > REQUESTS_MAX) {
                 throw new IOException("the client does not authenticate");
@@ -267,11 +279,15 @@ final class ClientPortGate {
                     .writeInt(KeeperException.Code.NOAUTH.intValue()));
         }
 
-        /** A session would outlast its connection by up to ten minutes, so strangers could fill the heap with them. */
+        /**
+         * Closes the session of a client that disconnects without having authenticated. Such sessions would otherwise
+         * last for up to ten minutes, so an attacker could fill the heap with them.
+         */
         void closed() {
             handshake.complete(null);
             ZooKeeperServer server = factory.getZooKeeperServer();
-            // An agent may have resumed the session on another server. Only an agent can have put keys on it.
+            // A session with ephemeral keys is kept. Only an agent can have created those keys, and it may have resumed
+            // the session on another server.
             if (!authenticated
                     && !resumes
                     && session != 0

@@ -90,11 +90,14 @@ final class DataAwarePeer extends QuorumPeer {
                 : Optional.empty();
     }
 
-    /** A server that could not lead must not take part in elections, so it does not start without its port. */
+    /**
+     * Binds the replication port, and then starts the server. Without that port the server could win an election but
+     * not lead, so the start fails if the port cannot be bound.
+     */
     @Override
     public synchronized void start() {
         try {
-            // Otherwise this server has no address, and ZooKeeper refuses to start it.
+            // A server that is not in the server list has no address to bind. ZooKeeper refuses to start it below.
             if (getView().containsKey(getMyId())) {
                 holdReplicationPort();
             }
@@ -132,7 +135,10 @@ final class DataAwarePeer extends QuorumPeer {
         return port;
     }
 
-    /** The constructor of {@link Leader} insists on binding this address, so it gets one that is free. */
+    /**
+     * Returns this server's replication address, but with port 0 (any free port) while a {@link Leader} is created.
+     * That constructor always binds the address, and the real port is already bound.
+     */
     @Override
     public MultipleAddresses getQuorumAddress() {
         if (creatingLeader && equals(Thread.currentThread())) {
@@ -180,7 +186,10 @@ final class DataAwarePeer extends QuorumPeer {
         super.setZKDatabase(new LeaseAwareDatabase(getTxnFactory(), System::nanoTime));
     }
 
-    /** ZooKeeper passes null for the kind of port that it does not use. */
+    /**
+     * Installs the {@link ClientPortGate} if the servers have a secret. ZooKeeper has one factory for TLS and one for
+     * plain connections, and passes null for the unused one.
+     */
     private ServerCnxnFactory gated(ServerCnxnFactory factory) {
         if (factory == null) {
             return null;
@@ -196,7 +205,10 @@ final class DataAwarePeer extends QuorumPeer {
         }
     }
 
-    /** Notes the servers' addresses for the gates, whose threads must not wait for ZooKeeper's locks or for DNS. */
+    /**
+     * Caches the servers' IP addresses. The threads that authenticate new connections need them, and must not wait for
+     * ZooKeeper's locks or for DNS.
+     */
     void noteAddresses() {
         if (getQuorumVerifier() != null) {
             QuorumProxyBypass.exempt(getView().values());
@@ -382,7 +394,10 @@ final class DataAwarePeer extends QuorumPeer {
         long lastZxid = getLastLoggedZxid();
         LeaseAwareDatabase database = (LeaseAwareDatabase) getZkDb();
         return new LeaderZooKeeperServer(data, this, database) {
-            /** This runs before any client can reconnect, which gives its session the whole timeout again. */
+            /**
+             * Shortens each lease's session to the time that it had left. This runs before any client can reconnect, so
+             * a client that does reconnect still gets its full timeout again.
+             */
             @Override
             public void createSessionTracker() {
                 super.createSessionTracker();

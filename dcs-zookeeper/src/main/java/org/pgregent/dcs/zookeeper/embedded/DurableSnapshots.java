@@ -33,8 +33,8 @@ final class DurableSnapshots extends FileTxnSnapLog {
     }
 
     /**
-     * A server calls this while it shuts down, and tolerates only an IOException. Any other exception would make
-     * every shutdown fail, so that the server could never be restarted.
+     * Throws an IOException if the transaction log is already closed. A server calls this method during its shutdown,
+     * and any other exception would make the shutdown fail and prevent a restart.
      */
     @Override
     public long fastForwardFromEdits(DataTree tree, Map<Long, Integer> sessions, PlayBackListener listener)

@@ -377,7 +377,10 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
         return Optional.empty();
     }
 
-    /** A leader that commits nothing still answers the probe, and its followers stay with it. */
+    /**
+     * Detects a ZooKeeper leader that has stopped committing writes. This needs its own check, because such a leader
+     * still answers the status probe and keeps its followers.
+     */
     private Optional<String> detectStall() {
         Optional<Long> commit = peer.lastCommitWithWritesPending();
         // Checks are counted instead of seconds, so that a frozen process is not taken for a stalled server.

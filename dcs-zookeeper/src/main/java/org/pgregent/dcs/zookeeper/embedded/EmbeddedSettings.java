@@ -260,7 +260,7 @@ public record EmbeddedSettings(
         return tls.map(given -> new ZooKeeperTls(given, dataDir, name));
     }
 
-    /** Returns a signature that only a holder of the secret can compute. There must be a secret. */
+    /** Returns the HMAC of the text, with the quorum secret as the key. Throws if no secret is configured. */
     byte[] sign(String text) {
         return hmac(secret.orElseThrow(), text);
     }

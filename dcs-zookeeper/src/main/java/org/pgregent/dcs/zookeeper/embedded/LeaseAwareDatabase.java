@@ -14,11 +14,13 @@ import org.apache.zookeeper.server.ZKDatabase;
 import org.apache.zookeeper.server.persistence.FileTxnSnapLog;
 
 /**
- * Lets a lease run on through a short election. A new ZooKeeper leader restarts the timeout of every session, which
- * delays a failover by the election's duration if the lost machine was the leader.
+ * Keeps a short ZooKeeper election from extending the leases. A new ZooKeeper leader normally restarts the timeout of
+ * every session. If the lost machine ran both the primary and the ZooKeeper leader, that delays the failover by the
+ * election's duration.
  *
- * <p>An agent relies on its lease only from before it sent a transaction that was then committed. A new leader's log
- * has all committed transactions. So no lease was renewed after this server logged its last one. See ADR 3.
+ * <p>This class counts the timeouts from the last logged transaction instead. That is safe: an agent counts its lease
+ * from the moment before it sent its last committed renewal, and a new leader's log has all committed transactions. See
+ * ADR 3.
  */
 final class LeaseAwareDatabase extends ZKDatabase {
 
@@ -49,10 +51,11 @@ final class LeaseAwareDatabase extends ZKDatabase {
     }
 
     /**
-     * Returns the milliseconds that are left of each lease. After a longer outage a lease is omitted, so that its agent
-     * has the whole timeout to reconnect.
+     * Returns the milliseconds that are left of each lease, by session ID. A lease is omitted if more than half of its
+     * timeout has passed, so that its agent gets the full timeout to reconnect.
      *
-     * @param lastZxid the end of this server's log. If it came with a snapshot, its time is unknown
+     * @param lastZxid the ID of this server's last transaction. If that transaction arrived in a snapshot, its time is
+     *     unknown, and the result is empty
      */
     Map<Long, Integer> timeLeft(long lastZxid) {
         Map<Long, Integer> left = new HashMap<>();

@@ -22,16 +22,24 @@ import org.apache.zookeeper.server.quorum.auth.SaslQuorumAuthServer;
 import org.pgregent.host.net.Handshakes;
 
 /**
- * Authenticates the connections to the election port and to the leader's port before ZooKeeper reads them. ZooKeeper
- * itself authenticates followers one at a time, and voters on the few threads that also open its own connections, so
- * silent strangers could keep a server out of the quorum. It also resolves host names that a stranger has sent.
+ * Authenticates the connections to the election port and the replication port before ZooKeeper reads them.
+ *
+ * <p>ZooKeeper's own authentication is easy to block. It handles followers one at a time, and election connections on
+ * the few threads that also open outgoing connections. An attacker who connects and sends nothing could thus keep a
+ * server out of the quorum. ZooKeeper also resolves host names sent by unauthenticated peers.
  */
 final class PeerPortGate {
 
-    /** An address list and a SASL token have a few hundred bytes. ZooKeeper would allocate up to 2 MB for a token. */
+    /**
+     * The size limit of a handshake packet, in bytes. A genuine address list or SASL token takes a few hundred bytes,
+     * but ZooKeeper would allocate up to 2 MB for a token.
+     */
     private static final int PACKET_MAX = 2048;
 
-    /** The greeting has a long version, a long server ID and a length; a SASL packet a long, a status and a length. */
+    /**
+     * Header sizes in bytes. The greeting, which opens an election connection, begins with a version (8), a server ID
+     * (8) and a length (4). A SASL packet begins with a magic number (8), a status (4) and a length (4).
+     */
     private static final int GREETING_HEADER = 20;
 
     private static final int SASL_HEADER = 16;
@@ -105,7 +113,10 @@ final class PeerPortGate {
             return length == 0 ? 0 : packet.read(into, offset, length);
         }
 
-        /** ZooKeeper looks ahead only within the first header. */
+        /**
+         * Marks a position in the current packet. That suffices, because ZooKeeper uses mark and reset only within the
+         * first packet's header.
+         */
         @Override
         public synchronized void mark(int limit) {
             packet.mark(limit);
@@ -117,7 +128,10 @@ final class PeerPortGate {
         }
     }
 
-    /** A socket whose greeting can be read again. It has the methods that ZooKeeper's election uses. */
+    /**
+     * Wraps a socket so that ZooKeeper can read the greeting that the gate has already consumed. It implements only the
+     * methods that ZooKeeper's election uses.
+     */
     private static final class Greeted extends Socket {
         private final Socket socket;
         private final byte[] greeting;

@@ -30,7 +30,10 @@ final class QuorumFiles {
     private static final String STATIC = "quorum.properties";
     private static final String DYNAMIC = STATIC + ".dynamic";
 
-    /** The agent also reads the earlier memberships, to tell a removed server from one that has joined later. */
+    /**
+     * How many versions of the server list are kept. The agent reads the older versions to distinguish a removed server
+     * from a server that joined later.
+     */
     private static final int KEPT = 3;
 
     private final Path configDir;

@@ -27,7 +27,7 @@ final class QuorumProxyBypass extends ProxySelector {
         this.exempt = exempt;
     }
 
-    /** Changes nothing unless a connection to one of the servers would use a SOCKS proxy. */
+    /** Installs the bypass, but only if a connection to one of the servers would otherwise use a SOCKS proxy. */
     static synchronized void exempt(Collection<QuorumServer> servers) {
         ProxySelector current = ProxySelector.getDefault();
         if (current == null) {

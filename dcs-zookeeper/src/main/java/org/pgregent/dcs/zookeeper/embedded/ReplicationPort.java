@@ -28,8 +28,9 @@ final class ReplicationPort {
     private static final Logger LOG = LoggerFactory.getLogger(ReplicationPort.class);
 
     /**
-     * A follower can learn the result of an election before the winner does. It waits for as long as ZooKeeper would
-     * retry a closed port, and is then disconnected, so that it looks for the real leader.
+     * How long a follower's connection may wait for this server to become the leader. A follower can learn the result
+     * of an election before the winner does. After this time, which matches ZooKeeper's retries on a closed port, the
+     * follower is disconnected so that it looks for the real leader.
      */
     static final Duration EARLY_MAX = Duration.ofMillis(500);
 
@@ -116,7 +117,8 @@ final class ReplicationPort {
                 admit(socket);
             });
         } catch (IOException e) {
-            // The port was closed, or there is no free file descriptor. In that case another server should lead.
+            // The port was closed, or the process has run out of file descriptors. This server cannot accept followers,
+            // so it gives up its leadership.
             LOG.debug("Could not accept a follower of the embedded ZooKeeper server", e);
             endTerm();
             Thread.sleep(ACCEPT_RETRY_DELAY.toMillis());

@@ -63,7 +63,8 @@ final class ZooKeeperInternals {
     }
 
     /**
-     * Returns the TCP socket below an accepted one that has not been read yet. Unlike a TLS socket, it closes at once.
+     * Returns the plain TCP socket underneath an accepted socket, which must not have been read from yet. Closing the
+     * TCP socket returns at once, whereas closing a TLS socket can block.
      */
     static Socket transport(Socket accepted) {
         return accepted instanceof UnifiedSocket tls ? (PrependableSocket) TRANSPORT.get(tls) : accepted;

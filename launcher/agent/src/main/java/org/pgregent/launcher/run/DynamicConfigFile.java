@@ -66,7 +66,7 @@ public final class DynamicConfigFile {
             return;
         }
         try {
-            // The HA loop must not wait for a busy disk.
+            // Write without fsync, because the HA loop must not wait for a busy disk.
             AtomicFiles.writeUnsynced(file, Json.spaced(now.get()).getBytes(StandardCharsets.UTF_8));
         } catch (IOException e) {
             LOG.warn(

@@ -131,7 +131,7 @@ public final class Node implements NodeLifecycle {
         }
     }
 
-    /** An agent runs the programs that the DCS names, so it must never have root's rights, however it was started. */
+    /** Refuses to run as root, because the agent executes commands that are configured in the DCS. */
     static void refuseRoot() throws ConfigException {
         if (AsUser.isRunningAsRoot()) {
             throw new ConfigException(
@@ -167,7 +167,8 @@ public final class Node implements NodeLifecycle {
                     startRestEarly();
                     onListening.get().run();
                 }
-                // A removed node may never have a DCS again, but its HA loop must keep PostgreSQL stopped.
+                // Stop waiting for the DCS if 'regent recover' has removed this node. It may never reach a DCS again,
+                // but its HA loop must run to keep PostgreSQL stopped.
                 injector.getInstance(DuplicateNameCheck.class)
                         .check(() -> stopping.get() || isRemoved(), new WaitingForTheDcs());
                 if (stopping.get()) {
@@ -286,7 +287,7 @@ public final class Node implements NodeLifecycle {
             if (early == null) {
                 rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
             } else {
-                // On a removed node, the wait for the DCS has ended with the port still open.
+                // The port is still open if the wait for the DCS ended because 'regent recover' removed this node.
                 early.stopListening();
                 early.serveAll();
             }

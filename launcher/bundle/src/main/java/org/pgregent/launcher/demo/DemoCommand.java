@@ -94,7 +94,10 @@ public final class DemoCommand implements Callable<Integer> {
         }
     }
 
-    /** Root must not work in the cluster's directory, whose owner could make it follow a symbolic link. */
+    /**
+     * Runs the demo in a child process as the given user. Root must not work in the cluster's directory, because the
+     * directory's owner could plant symbolic links there.
+     */
     private int runAs(AsUser user) throws IOException, InterruptedException {
         Path copies = Files.createTempDirectory("pgregent-program-");
         try {
@@ -104,7 +107,7 @@ public final class DemoCommand implements Callable<Integer> {
                 Files.setPosixFilePermissions(jar, PosixFilePermissions.fromString("rw-r--r--"));
                 Files.setPosixFilePermissions(copies, PosixFilePermissions.fromString("rwxr-xr-x"));
             }
-            // In a session of its own, the user cannot type into root's terminal.
+            // setsid detaches the child from root's terminal, so that the unprivileged user cannot inject input there.
             List<String> command = new ArrayList<>(List.of("setsid"));
             command.addAll(user.prefix(Jvm.command(
                     jar.toString(), "demo", "--switchover=" + switchover, "--kill-primary=" + killPrimary)));

@@ -48,7 +48,8 @@ public final class LineFormat {
                                     Locale.ROOT, part.text(), fit(part.text(), fields.get(part.field(), event))));
         }
         fields.trace(event).ifPresent(trace -> text.append('\n').append(trace));
-        // A message may quote a request or another member, and the log is read in terminals.
+        // Replace control characters: a message may quote untrusted input, whose escape sequences would reach a
+        // terminal.
         return CONTROL.matcher(text).replaceAll("?");
     }
 

@@ -44,7 +44,7 @@ public final class ProgramLog {
             Map.entry("org.apache.zookeeper.server.NettyServerCnxnFactory", Level.OFF),
             Map.entry("org.apache.zookeeper.server.quorum", Level.OFF),
             Map.entry("org.eclipse.jetty", Level.WARN),
-            // These two quote every malformed request of a stranger.
+            // These two loggers would quote every malformed request, even from unauthenticated clients.
             Map.entry("org.eclipse.jetty.http.HttpParser", Level.OFF),
             Map.entry("org.eclipse.jetty.util.HostPort", Level.OFF));
 

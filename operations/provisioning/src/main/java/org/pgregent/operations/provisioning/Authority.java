@@ -55,10 +55,11 @@ public record Authority(X509Certificate certificate, PrivateKey key) {
 
     public static Authority create(String scope) throws GeneralSecurityException, IOException {
         KeyPair keys = newKeys();
-        // The time tells the CAs of a rotation apart, for clients that keep only one certificate for each name.
+        // The timestamp gives the old and the new CA of a rotation different names. Some clients keep only one
+        // certificate for each name.
         X500Principal name =
                 new X500Principal(Renewal.ORGANIZATION + ", OU=" + Instant.now().getEpochSecond() + ", CN=" + scope);
-        // An inviter authenticates with such a key in the TLS handshake, which requires digitalSignature.
+        // digitalSignature is needed because a node that invites another uses a CA key in the TLS handshake.
         X509v3CertificateBuilder draft = draft(name, keys.getPublic(), name, keys.getPublic(), CA_YEARS)
                 .addExtension(Extension.basicConstraints, true, new BasicConstraints(0))
                 .addExtension(

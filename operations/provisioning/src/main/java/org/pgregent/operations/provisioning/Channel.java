@@ -37,7 +37,10 @@ import org.pgregent.dcs.spi.HostPort;
 /** The TLS connection between the inviter and a joining machine. A message is a record's name and its JSON text. */
 public final class Channel implements AutoCloseable {
 
-    /** The joining machine's first message. It is sent only after the inviter has proved that it has the pinned key. */
+    /**
+     * The joining machine's first message. It is sent only after the inviting node has proved that it has the key that
+     * the token identifies.
+     */
     public record Hello(byte[] secret, Node node, byte[] publicKey) {}
 
     /**
@@ -64,7 +67,7 @@ public final class Channel implements AutoCloseable {
     /** Tells the joining machine to keep its files and to start its agent. */
     public record Start() {}
 
-    /** Requests a step of a rotation. */
+    /** Asks the other machine to perform one step of the rotation of the cluster's secrets. */
     public record Perform(NodeRotation.Step step, String argument) {}
 
     /** The reply to {@link Perform}. */
@@ -235,7 +238,10 @@ public final class Channel implements AutoCloseable {
         receive(Ready.class);
     }
 
-    /** Reads the inviter's next message, and meanwhile passes on and confirms its progress reports. */
+    /**
+     * Waits for a message of the given type from the inviting node. Progress reports that arrive meanwhile are
+     * acknowledged, and passed to {@code onProgress}.
+     */
     public <T extends Record> T await(Class<T> type, Consumer<String> onProgress) throws IOException {
         String message = read();
         while (is(message, Progress.class)) {

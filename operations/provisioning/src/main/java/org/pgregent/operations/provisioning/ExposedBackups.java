@@ -6,15 +6,18 @@ import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
 import org.pgregent.pg.config.BackupSettings;
 
-/** Withdraws the trust in the backup repository, whose keys neither a rotation nor a recovery can replace. */
+/**
+ * Marks the backup repository as untrusted when its keys may have been stolen. Neither a rotation of the secrets nor
+ * {@code regent recover} can replace those keys.
+ */
 public final class ExposedBackups {
 
     private ExposedBackups() {}
 
     /**
-     * Marks the repository as untrusted in the configuration that the stopped agent will write to the new DCS, where a
-     * thief cannot change it. The mark is set even if no repository is configured, because a thief could have disabled
-     * the backups.
+     * Marks the repository as untrusted in the local copy of the dynamic configuration. The stopped agent will write
+     * that copy to the new DCS, which an attacker with the old secrets cannot change. The mark is set even if no
+     * repository is configured, because the attacker could have disabled the backups.
      */
     public static void distrust(LocalServer server) throws IOException, InterruptedException {
         Map<String, Object> dynamic = server.dynamicConfiguration();

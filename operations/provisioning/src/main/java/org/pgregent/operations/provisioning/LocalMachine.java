@@ -10,9 +10,9 @@ import org.pgregent.host.Deadline;
 import org.pgregent.host.StateFormat;
 import org.pgregent.host.Subprocess;
 
-/** The settings, the user postgres and the programs of the machine that is being set up. */
+/** Reads settings and runs programs, also as the user postgres, on the machine that is being set up. */
 public final class LocalMachine {
-    /** The longest that a program may take is the shutdown checkpoint of a large server. */
+    /** The time limit for a program. It must cover the slowest case, the shutdown checkpoint of a large server. */
     private static final Duration TIMEOUT = Duration.ofHours(1);
 
     private LocalMachine() {}

@@ -24,7 +24,7 @@ import org.pgregent.pg.process.VersionedBinDir;
  */
 public final class LocalServer {
 
-    /** The Unix socket needs no password, so this works whichever secrets are in effect. */
+    /** Runs psql over the Unix socket, which needs no password, so it works before and after a password change. */
     private static final String PSQL = """
             export LC_ALL=C PGOPTIONS='-c search_path=pg_catalog -c role=none -c local_preload_libraries=
                 -c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=60s'
@@ -33,8 +33,8 @@ public final class LocalServer {
             """;
 
     /**
-     * After a power failure, postmaster.pid may name another process of the same user, which pg_ctl takes for the
-     * server. A process whose working directory cannot be read counts as the server.
+     * Tests whether the server is running. pg_ctl alone is not enough: after a power failure, the PID in postmaster.pid
+     * may belong to another process. So the process's working directory, if it can be read, must be the data directory.
      */
     private static final String STATUS = """
             "$1" status -D "$2" || exit
@@ -76,7 +76,10 @@ public final class LocalServer {
         return titles;
     }
 
-    /** Sends SIGTERM, which fails for a process that has just exited. The caller must check that they are gone. */
+    /**
+     * Sends SIGTERM to the processes. Errors are ignored, because a process may have just exited, so the caller must
+     * check that the processes are gone.
+     */
     void terminate(Set<String> pids) throws IOException, InterruptedException {
         LocalMachine.postgres().shell("for pid; do kill \"$pid\"; done", new byte[0], pids.toArray(String[]::new));
     }
@@ -143,7 +146,7 @@ public final class LocalServer {
                         + result.output().strip() + "): if it is running, execute SELECT pg_reload_conf()");
             }
         }
-        // During a rotation, no agent runs that could reload the included pooler.
+        // Signal the included PgBouncer directly, because the agent is stopped while the secrets are rotated.
         LocalMachine.execute(
                 "sh", "-c", "pkill -HUP -u postgres -f '^[^ ]*pgbouncer .*/pooler/pgbouncer[.]ini$' || true");
         LocalMachine.execute(

@@ -90,7 +90,10 @@ public final class NodeFiles {
                 Authority.pem(ca.issue(node, key)));
     }
 
-    /** Returns the files' contents by name. node.yml is last, because the agent cannot start without it. */
+    /**
+     * Returns the contents of a node's files by file name. node.yml comes last, so that the agent cannot start before
+     * all other files are written.
+     */
     public static Map<String, String> of(Node node, PrivateKey key, Channel.Install install, Layout layout)
             throws IOException {
         ServerList servers = ServerList.parse(install.servers());
@@ -104,7 +107,7 @@ public final class NodeFiles {
         return files;
     }
 
-    /** Returns the files that nobody edits. */
+    /** Returns the certificates, the keys and the server list by file name. Operators do not edit these files. */
     static Map<String, String> keysAndServers(PrivateKey key, Channel.Install install) throws IOException {
         Map<String, String> files = new LinkedHashMap<>();
         files.put(CA_CERTIFICATE, install.caCertificate());
@@ -188,7 +191,8 @@ public final class NodeFiles {
         hba.addAll(List.of("local all all peer", "hostssl all all all scram-sha-256"));
         Map<String, Object> postgresql = ordered("use_pg_rewind", true, "pg_hba", hba);
         if (adopted.isEmpty()) {
-            // An adopted server keeps its settings. A limit for slots would also invalidate those of its consumers.
+            // Only a new cluster gets these parameters; an adopted server keeps its own. A limit on the WAL that slots
+            // retain could also invalidate that server's existing slots.
             postgresql.put("parameters", parameters);
         }
         dcs.put("postgresql", postgresql);

@@ -33,8 +33,8 @@ import org.pgregent.host.Subprocess;
 import org.pgregent.operations.provisioning.ServerState.Kind;
 
 /**
- * One machine's part of a rotation. No step needs a former secret, and each can be repeated, so a new rotation
- * completes whatever an interrupted one has left.
+ * One machine's part in rotating the cluster's secrets. No step needs an old secret, and each can be repeated, so an
+ * interrupted rotation is completed by running a new one.
  */
 public final class NodeRotation {
 
@@ -52,7 +52,7 @@ public final class NodeRotation {
         AWAIT_PAUSE,
         STOP_AGENT,
         LOCK_SUPERUSER,
-        /** Takes one of {@link PasswordChange.Poolers}. */
+        /** Terminates the sessions that used old passwords. The argument is a {@link PasswordChange.Poolers} value. */
         END_SESSIONS,
         ERASE_QUORUM,
         DISTRUST_BACKUPS,
@@ -74,7 +74,10 @@ public final class NodeRotation {
             WHERE login.rolcanlogin AND pg_has_role(login.oid, strong.oid, 'MEMBER')
             """.formatted(PasswordChange.STRONG_ROLES);
 
-    /** pg_shdepend has the grants of all databases, and a built-in function has the same OID in each. */
+    /**
+     * Lists the roles that were granted functions which access server files. One query covers all databases, because
+     * pg_shdepend is shared, and a built-in function has the same OID in each database.
+     */
     private static final String FILE_FUNCTIONS = """
             SELECT format('%s may execute %s in the database %s',
                           to_json(pg_get_userbyid(refobjid)), proname, to_json(datname))
@@ -87,7 +90,10 @@ public final class NodeRotation {
             SELECT json_object_agg(name, setting) FROM pg_file_settings WHERE sourcefile LIKE '%/postgresql.auto.conf'
             """;
 
-    /** A power failure must not bring back the former quorum after the new secret was written. */
+    /**
+     * Deletes the old quorum's data. The directories are synced, so that a power failure cannot bring that data back
+     * after the new secret was written.
+     */
     private static final String ERASE_QUORUM = """
             set -e
             rm -rf -- "$1"/version-2 "$1"/quorum.properties* "$1"/myid "$2"/version-2 ${3:+"$3"}
@@ -188,7 +194,7 @@ public final class NodeRotation {
                 return edited;
             }
         } catch (YamlDocument.Malformed e) {
-            // The remedy is the same, and the message could quote a secret.
+            // Report the general error below instead, because this exception's message could quote a secret.
         }
         throw new SetupException("cannot replace the secrets in " + file
                 + ": write each as a plain or quoted value on its own line, without YAML anchors");
@@ -247,7 +253,10 @@ public final class NodeRotation {
         return LocalMachine.text(config, "zookeeper.embedded.secret");
     }
 
-    /** A new secret would void the notice that keeps this node from becoming a second primary. */
+    /**
+     * Refuses the rotation on a node that {@code regent recover} has removed. The notice of that removal keeps the node
+     * from becoming a second primary, and is valid only with the current quorum secret.
+     */
     private void requireNotRemoved() throws IOException, InterruptedException {
         Optional<RecoveryNotice> removal = RecoveryRecords.of(config).removal(quorumSecret());
         if (removal.isPresent()) {
@@ -296,7 +305,10 @@ public final class NodeRotation {
         return lines;
     }
 
-    /** The values are shown as JSON, so that a line break in one cannot hide anything. */
+    /**
+     * Lists the settings that can run programs or admit users, one per line. The values are shown as JSON, so that a
+     * line break in a value cannot hide anything.
+     */
     public static List<String> privilegedSettings(String origin, Map<String, Object> dynamic) {
         Document document = Document.of(dynamic, "");
         return HarmlessSettings.privilegedChanges(Map.of(), dynamic).stream()
@@ -316,7 +328,7 @@ public final class NodeRotation {
                 .orElse(false);
     }
 
-    /** An agent that does not know of the pause would stop PostgreSQL when it exits. */
+    /** Waits until the agent has seen that the cluster is paused. Otherwise it would stop PostgreSQL when it exits. */
     private void awaitPause() throws IOException, InterruptedException {
         Deadline deadline = Deadline.in(WAIT_MAX);
         while (server.isPresent() && !isPaused(server.get().dynamicConfiguration())) {
@@ -328,8 +340,9 @@ public final class NodeRotation {
     }
 
     /**
-     * The stored keys can be read only with the former secret, so the agents form a new quorum. With a state directory,
-     * they also forget the members and floors, which an intruder may have planted.
+     * Deletes the embedded quorum's data, which can be read only with the old secret, so that the agents form a new
+     * quorum. If {@code stateDir} is given, the members and WAL positions that the agent has saved there are deleted
+     * too, because an intruder may have forged them.
      */
     public static void eraseQuorum(ClientConfig config, Optional<Path> stateDir)
             throws IOException, InterruptedException {
@@ -360,7 +373,7 @@ public final class NodeRotation {
         }
     }
 
-    /** A standby accepts a former password until it has replayed the change. */
+    /** Waits until a standby has replayed the password change, because until then it accepts the old passwords. */
     private void awaitReplay(String position) throws IOException, InterruptedException {
         String replayed =
                 "SELECT NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= " + PasswordChange.quoted(position, "'");

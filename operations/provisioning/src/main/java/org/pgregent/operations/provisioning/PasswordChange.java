@@ -27,11 +27,17 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
     private static final Duration EXIT_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL = Duration.ofMillis(100);
 
-    /** Since PostgreSQL 18, the view also has the backends that are not authenticated yet. */
+    /**
+     * Lists the backends that are not in the middle of authentication. The filter is needed since PostgreSQL 18, where
+     * pg_stat_activity also shows unauthenticated backends.
+     */
     private static final String NOT_LOGGING_IN =
             "SELECT pid FROM pg_stat_activity WHERE usesysid IS NOT NULL OR client_addr IS NULL";
 
-    /** A physical WAL sender has no database, so it cannot run SQL. */
+    /**
+     * Terminates the TCP sessions of the given roles. It spares the members' physical replication connections, which
+     * cannot run SQL, and optionally the sessions of the members' poolers.
+     */
     private static final String TERMINATE = """
             SELECT pid, pg_terminate_backend(pid) FROM pg_stat_activity
             WHERE client_addr IS NOT NULL AND usename IN (%s)
@@ -53,9 +59,9 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
             """;
 
     /**
-     * A session that alters its own role makes ALTER ROLE wait, and then fail with "tuple concurrently updated". The
-     * server itself therefore ends the sessions just before, which leaves them little time to reconnect. The context of
-     * an error would put the verifiers into the log.
+     * Alters the roles, with retries. A session that alters its own role would make our ALTER ROLE wait, and then fail
+     * with "tuple concurrently updated". So the same block terminates the sessions first, which leaves them little time
+     * to reconnect. Errors are logged tersely, because their context would include the password verifiers.
      */
     private static final String CHANGE = """
             SET client_min_messages = error; SET log_error_verbosity = terse; SET lock_timeout = '200ms';
@@ -74,7 +80,10 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
             END $change$;
             """;
 
-    /** While the agents are stopped, the members' poolers cannot get their new password, and need their sessions. */
+    /**
+     * Whether to terminate the sessions of the members' poolers too. They must be kept while the agents are stopped,
+     * because a pooler gets its new password from its agent.
+     */
     public enum Poolers {
         KEEP,
         DISCONNECT
@@ -90,7 +99,10 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
                 "ALTER ROLE %s PASSWORD NULL;".formatted(quoted(next.superuser().name(), "\"")));
     }
 
-    /** The primary's agent sets the pooler's password again, unless the pooler has been disabled. */
+    /**
+     * Sets the new superuser and replication passwords, and removes the pooler's password. The primary's agent sets
+     * that one again later, unless the pooler has been disabled.
+     */
     void setPasswords() throws IOException, InterruptedException {
         StringBuilder statements = new StringBuilder();
         for (ClusterSettings.User user : List.of(next.superuser(), next.replication())) {
@@ -130,7 +142,10 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
         }
     }
 
-    /** Every session can set its own role's password, so a change holds only if it has outlasted the sessions. */
+    /**
+     * Runs the statements and terminates the roles' sessions, and repeats both if a role was changed in between. That
+     * can happen because every session may set its own role's password.
+     */
     private void enforce(String statements) throws IOException, InterruptedException {
         String rowVersions =
                 "SELECT array_agg(xmin ORDER BY oid) FROM pg_authid WHERE rolname IN (" + roleList() + ");";
@@ -175,8 +190,9 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
     }
 
     /**
-     * A backend reads the verifier when the login begins, and accepts that password until authentication_timeout. SQL
-     * cannot find such a backend, but its process title names the role, even with update_process_title off.
+     * Terminates the backends that stay in authentication for one of the changed roles. Such a backend may have read
+     * the old verifier, and would accept the old password until authentication_timeout. SQL cannot identify it, but its
+     * process title names the role, even with update_process_title off.
      */
     private void endLogins() throws IOException, InterruptedException {
         Set<String> unfinished = new TreeSet<>();
@@ -185,7 +201,7 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
                 unfinished.add(process.getKey());
             }
         }
-        // The members' own logins get the time to finish.
+        // Wait briefly before terminating them, so that legitimate connections from members can finish authentication.
         Deadline deadline = Deadline.in(LOGIN_GRACE);
         while (!unfinished.isEmpty()) {
             server.sql(NOT_LOGGING_IN).lines().forEach(unfinished::remove);
@@ -209,7 +225,7 @@ public record PasswordChange(LocalServer server, ClusterSettings next, List<Stri
         while (!running.isEmpty()) {
             if (!deadline.awaitNextAttempt(POLL)) {
                 throw new SetupException("the PostgreSQL processes " + running
-                        + " may have used a former password, and do not exit: restart that server");
+                        + " may have used an old password, and do not exit: restart PostgreSQL on that node");
             }
             running.retainAll(server.processTitles().keySet());
         }

@@ -13,8 +13,8 @@ import org.pgregent.host.Scratch;
 import org.pgregent.host.tls.PemFile;
 
 /**
- * The state that a repeated rotation needs, in a directory that only root can read: the new CA, which clients may
- * already trust, and whether the rotation has paused the cluster.
+ * Saves what is needed to repeat an interrupted rotation: the new CA, which clients may already trust, and whether the
+ * rotation has paused the cluster. Only root can read the directory.
  */
 public final class PendingRotation {
 
@@ -35,8 +35,8 @@ public final class PendingRotation {
     }
 
     /**
-     * Returns the new CA, and writes the bundle. The CA of an earlier attempt is reused, unless its key was sent to a
-     * machine that is now excluded.
+     * Returns the new CA, and writes a bundle with the old and new CA certificates. The CA of an earlier attempt is
+     * reused, unless its private key was sent to a machine that is not in {@code machines}.
      */
     public Authority authority(String scope, List<String> machines) throws IOException, GeneralSecurityException {
         Set<X509Certificate> bundle = new LinkedHashSet<>(

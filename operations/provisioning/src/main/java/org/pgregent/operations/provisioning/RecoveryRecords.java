@@ -21,8 +21,8 @@ public record RecoveryRecords(Path directory) {
     }
 
     /**
-     * Returns the recoveries that have led to the quorum with this secret, oldest first. A recovery that is signed with
-     * this secret was interrupted, and does not count.
+     * Returns the completed recoveries, oldest first. A recovery replaces the quorum's secret, so a record that is
+     * signed with the current {@code quorumSecret} comes from an interrupted recovery and is omitted.
      */
     public List<QuorumRecovery> history(String quorumSecret) throws IOException, InterruptedException {
         return recorded().stream()
@@ -30,7 +30,10 @@ public record RecoveryRecords(Path directory) {
                 .toList();
     }
 
-    /** After a change of the secret, an interrupted recovery would pass for a completed one. */
+    /**
+     * Deletes the records of interrupted recoveries. Once the quorum's secret has changed, they could no longer be
+     * distinguished from completed recoveries.
+     */
     void forgetInterrupted(String quorumSecret) throws IOException, InterruptedException {
         List<QuorumRecovery> completed = history(quorumSecret);
         if (!completed.equals(recorded())) {
@@ -42,7 +45,10 @@ public record RecoveryRecords(Path directory) {
         return read(RecoveryJson.HISTORY_FILE, RecoveryJson::parseHistory).orElse(List.of());
     }
 
-    /** Returns the recovery that has replaced the quorum with this secret, if the agent has learned of one. */
+    /**
+     * Returns the notice that 'regent recover' has continued the cluster without this node. A notice counts only if it
+     * is signed with {@code quorumSecret}.
+     */
     public Optional<RecoveryNotice> removal(String quorumSecret) throws IOException, InterruptedException {
         return read(RecoveryJson.REMOVAL_FILE, RecoveryJson::parseNotice)
                 .filter(notice -> RecoveryProof.isSignedWith(quorumSecret, notice));

@@ -25,11 +25,11 @@ public record Resources(long memory, long disk, boolean statistics) {
     private static final long RESERVED_MB = 256;
 
     public static Resources of(NodeFiles.Layout layout) throws IOException, InterruptedException {
-        // Debian's directory, and that of a build from source.
+        // Debian installs extensions in lib, and a build from source installs them in lib/postgresql.
         boolean statistics = Stream.of("lib", "lib/postgresql")
                 .anyMatch(directory ->
                         Files.exists(layout.bin().resolveSibling(directory).resolve("pg_stat_statements.so")));
-        // The service has another cgroup than this command.
+        // Ask systemd for the service's memory limits, because this command runs in a different cgroup.
         long memory = Pattern.compile("=(\\d{1,18})\\b")
                 .matcher(LocalMachine.execute(
                         "systemctl", "show", "--property=MemoryMax,MemoryHigh,EffectiveMemoryMax", "pgregent"))
@@ -40,7 +40,10 @@ public record Resources(long memory, long disk, boolean statistics) {
         return new Resources(memory, DiskSpace.of(layout.data()).usable(), statistics);
     }
 
-    /** Any node can become the primary, so the settings must suit the smallest. */
+    /**
+     * Returns the minimum of two nodes' resources. Any node can become the primary, so the settings must suit the
+     * smallest node.
+     */
     public Resources sharedWith(Resources other) {
         return new Resources(
                 Math.min(memory, other.memory), Math.min(disk, other.disk), statistics && other.statistics);
@@ -66,7 +69,7 @@ public record Resources(long memory, long disk, boolean statistics) {
         parameters.put("log_autovacuum_min_duration", "10s");
         parameters.put("track_io_timing", "on");
         if (statistics) {
-            // Utility statements include those that set passwords.
+            // Utility statements are not tracked, because some contain passwords, such as ALTER ROLE.
             parameters.putAll(Map.of(
                     "shared_preload_libraries", "pg_stat_statements", "pg_stat_statements.track_utility", "off"));
         }

@@ -17,7 +17,10 @@ public record ServerState(Kind kind, String detail) {
         STANDBY,
         STOPPED_PRIMARY,
         STOPPED_STANDBY,
-        /** The node takes part in an upgrade or a restore, or is the standby that an upgrade holds as a way back. */
+        /**
+         * The node takes part in an upgrade or a restore, or it is the standby that stays on the old version so that an
+         * upgrade can be undone.
+         */
         BETWEEN_GENERATIONS,
         WITNESS
     }

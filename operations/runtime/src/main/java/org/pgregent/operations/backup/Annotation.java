@@ -10,10 +10,10 @@ import java.util.Optional;
  * repository is.
  */
 enum Annotation {
-    /** The cluster that may write to the repository. The latest backup with this note decides. */
+    /** The ID of the cluster that may write to the repository. It is read from the latest backup that has one. */
     OWNER("pgregent-owner"),
 
-    /** The dynamic configuration, as JSON. It is kept up to date until there is a later backup. */
+    /** The dynamic configuration, as JSON. When the configuration changes, only the latest backup is updated. */
     CONFIGURATION("pgregent-configuration");
 
     private final String key;
@@ -22,13 +22,16 @@ enum Annotation {
         this.key = key;
     }
 
-    /** Returns the value of pgBackRest's option, in which a colon or an equals sign would be a separator. */
+    /**
+     * Returns key=value for pgBackRest's --annotation option. The value is encoded in Base64, because pgBackRest would
+     * read a colon or an equals sign as a separator.
+     */
     String option(String value) {
         return key + "="
                 + Base64.getUrlEncoder().withoutPadding().encodeToString(value.getBytes(StandardCharsets.UTF_8));
     }
 
-    /** Reads the note from a backup's entry in {@code pgbackrest info}. */
+    /** Reads this annotation from a backup's entry in {@code pgbackrest info}. */
     Optional<String> of(JsonNode backup) {
         String text = backup.path("annotation").path(key).asText("");
         boolean isBase64 = text.matches("[\\w-]+") && text.length() % 4 != 1;

@@ -17,9 +17,9 @@ import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.replication.SkippedTimelines;
 
 /**
- * Gives the survivor of {@code regent recover} the archived WAL that continues its own. {@link #fetch} downloads and
- * verifies it without changing the node. After {@link #install}, PostgreSQL replays it before any promotion, like WAL
- * that it has received. Its methods block.
+ * Brings the surviving node up to date from the WAL archive during {@code regent recover}. {@link #fetch} downloads and
+ * verifies the WAL that the node lacks. {@link #install} moves it into pg_wal, where PostgreSQL replays it before any
+ * promotion. The methods block.
  */
 public final class ArchiveCatchUp {
 
@@ -28,7 +28,10 @@ public final class ArchiveCatchUp {
     /** The exit code of archive-get for a file that the archive does not have. */
     private static final int NOT_ARCHIVED = 1;
 
-    /** A former primary must replay the files as a standby. The .done files keep them from being archived again. */
+    /**
+     * Moves the downloaded files into pg_wal. The script creates standby.signal so that a former primary replays them
+     * as a standby, and .done files so that they are not archived again.
+     */
     private static final String INSTALL = """
             umask 077
             data=$1 staging=$2
@@ -48,7 +51,7 @@ public final class ArchiveCatchUp {
      * @param end where the node's WAL ends with these files
      * @param files in the order in which they must be installed
      * @param omissions for the operator, one sentence on each reason why archived commits may be missing
-     * @param highestTimeline the highest that the archive has, whatever its history
+     * @param highestTimeline the highest timeline in the archive, even if it does not continue the node's WAL
      */
     public record Fetched(LocalWal.End end, List<String> files, List<String> omissions, Timeline highestTimeline) {}
 
@@ -65,7 +68,7 @@ public final class ArchiveCatchUp {
         this.progress = progress;
     }
 
-    /** Throws if the archive cannot be read at all. */
+    /** Downloads the WAL after {@code own} to a staging directory. Throws if the archive cannot be read at all. */
     public Fetched fetch(LocalWal.End own) throws PostgresException, IOException, InterruptedException {
         List<String> omissions = new ArrayList<>();
         ArchiveIndex archive = readIndex(omissions);
@@ -124,7 +127,7 @@ public final class ArchiveCatchUp {
                 progress.accept("Fetching WAL from the archive: %s of %s files.".formatted(files.size(), names.size()));
             }
             if (DiskSpace.lackOfRoom(staging, segments.bytes()).isPresent()) {
-                throw new PostgresException("%s needs another %s MB"
+                throw new PostgresException("%s needs another %s MB of free space"
                         .formatted(wal.directory(), ((names.size() - files.size()) * segments.bytes()) >> 20));
             }
             require(name);
@@ -140,8 +143,8 @@ public final class ArchiveCatchUp {
     private Optional<String> downloadPartialSegment(ArchiveContinuation continuation, List<String> names)
             throws PostgresException, InterruptedException {
         WalSegments segments = continuation.archive().segments();
-        // A new primary archives the end of the former timeline at once, but its own first segment up to a minute
-        // later.
+        // After a promotion, the archive may end with the old timeline's .partial segment. The new primary archives
+        // that file at once, but its own first segment up to a minute later.
         Timeline last =
                 names.isEmpty() ? continuation.own().timeline() : WalSegments.timelineOf(names.get(names.size() - 1));
         String partial = segments.name(last, segments.numberOf(continuation.end()) + names.size());
@@ -152,7 +155,10 @@ public final class ArchiveCatchUp {
         return continuesOwnWal ? Optional.of(partial) : Optional.empty();
     }
 
-    /** Two servers may have written different WAL under the same timeline number. */
+    /**
+     * Whether the downloaded segment matches the node's own segment up to the end of the node's WAL. The name does not
+     * prove this, because two servers may have written different WAL under the same timeline number.
+     */
     private boolean beginsWithOwnWal(String name, ArchiveContinuation continuation)
             throws PostgresException, InterruptedException {
         WalSegments segments = continuation.archive().segments();
@@ -178,7 +184,10 @@ public final class ArchiveCatchUp {
                 found.end(), found.lastRecord(), found.lastCommit().or(own::lastCommit));
     }
 
-    /** PostgreSQL's search for later timelines ends at a missing file, so skipped numbers get placeholders. */
+    /**
+     * Downloads the history files of the timelines after {@code own}. A skipped timeline number gets a placeholder
+     * file, because PostgreSQL stops searching for later timelines at the first missing file.
+     */
     private List<String> fetchHistories(Timeline own, WalHistory reached)
             throws PostgresException, InterruptedException {
         List<String> names = new ArrayList<>();
@@ -210,7 +219,10 @@ public final class ArchiveCatchUp {
         }
     }
 
-    /** Returns false if the archive lacks the file. A failure leaves nothing that could pass for the segment. */
+    /**
+     * Downloads a file, or returns false if the archive lacks it. The file has a temporary name until it is complete,
+     * so a failed download cannot be mistaken for a segment.
+     */
     private boolean get(String name, String stagedName) throws PostgresException, InterruptedException {
         Path draft = staging.resolve("download");
         Commands.Result result =

@@ -16,7 +16,10 @@ import org.pgregent.operations.backup.ArchiveIndex.Run;
  */
 record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
 
-    /** Returns the latest history that contains all of the node's WAL, and that no restore has begun. */
+    /**
+     * Chooses the timeline history to follow: the latest one that contains all of the node's WAL. Timelines that result
+     * from a later restore are excluded.
+     */
     WalHistory history() {
         return archive.timelines().stream()
                 .flatMap(timeline -> archivedHistory(timeline).stream())
@@ -36,7 +39,10 @@ record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
                 && later.upTo(own.timeline()).equals(own);
     }
 
-    /** Another generation descends from a restored copy, whose timeline is never archived. */
+    /**
+     * Whether a restore lies between the node's timeline and {@code later}. A restored copy never archives its
+     * timeline, so the history file of an ancestor is then missing from the archive or does not match.
+     */
     private boolean passesThroughACopy(WalHistory later) {
         return later.ancestors().stream()
                 .map(HistoryLine::timeline)
@@ -44,7 +50,10 @@ record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
                 .anyMatch(between -> !archivedHistory(between).equals(Optional.of(later.upTo(between))));
     }
 
-    /** Returns the segments of {@link #history} from the one in which the node's WAL ends, up to the first gap. */
+    /**
+     * Lists the archived segments along {@link #history}. The list starts with the segment in which the node's WAL
+     * ends, and stops before the first missing one.
+     */
     List<String> segments() {
         WalHistory history = history();
         WalSegments size = archive.segments();
@@ -60,7 +69,10 @@ record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
                 .anyMatch(run -> run.timeline().equals(timeline) && run.first() <= segment && segment <= run.last());
     }
 
-    /** Returns the last run of each timeline with WAL that the node lacks after it has got this far. */
+    /**
+     * Finds the timelines with archived WAL that the node still lacks after replaying up to {@code reachedEnd}. Returns
+     * the last run of consecutive segments of each such timeline.
+     */
     List<Run> leftOut(WalHistory reached, Lsn reachedEnd) {
         List<Run> runs = new ArrayList<>();
         for (Timeline timeline : archive.timelines()) {
@@ -72,7 +84,7 @@ record ArchiveContinuation(ArchiveIndex archive, WalHistory own, Lsn end) {
                 Lsn switchPoint = reached.endOf(timeline).orElse(Lsn.ZERO);
                 isCovered = last.last() < archive.segments().numberOf(switchPoint);
             }
-            // The cluster had abandoned the rest of earlier timelines before it lost its machines.
+            // Timelines before the node's own are ignored: the cluster had already abandoned their remaining WAL.
             if (!isCovered && !timeline.isBefore(own.timeline())) {
                 runs.add(last);
             }

@@ -34,7 +34,7 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
      * How far a recovery from a backup gets.
      *
      * @param end the end of the last segment
-     * @param until no commit before that end is later
+     * @param until an upper bound for the time of the last commit that is recovered
      * @param missing the next segment, if the history goes on after it
      * @param fork where the history leaves an ancestor in the missing segment, if the ancestor's version of that
      *     segment is archived. PostgreSQL would replay that version instead, with commits that the history does not
@@ -73,9 +73,9 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
     }
 
     /**
-     * Returns the ancestors through which a recovery can get to the timeline, oldest first. A restored copy archives
-     * nothing, so the cluster may have used the number of the copy's timeline for other WAL. The list begins after
-     * that.
+     * Returns the ancestors through which a recovery can reach the timeline, oldest first. If an ancestor's archived
+     * history file does not match, the list begins after that ancestor. This happens when a restored copy, which
+     * archives nothing, and the cluster have both used the same timeline number.
      */
     List<HistoryLine> ancestors(Timeline timeline) {
         HistoryFile file = historyFiles.get(timeline);
@@ -89,7 +89,9 @@ record ArchiveIndex(WalSegments segments, Map<Timeline, HistoryFile> historyFile
         return lines;
     }
 
-    /** Returns the last timeline of the history that has all archived WAL of this timeline. */
+    /**
+     * Follows the timeline through later promotions that lost no archived WAL, and returns the last timeline reached.
+     */
     Timeline tipOf(Timeline timeline) {
         for (Timeline later : timelines()) {
             if (timeline.isBefore(later) && continues(later, timeline)) {

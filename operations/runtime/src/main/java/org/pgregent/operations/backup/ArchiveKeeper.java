@@ -41,7 +41,10 @@ final class ArchiveKeeper implements AutoCloseable {
     private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration UNUSED_INTERVAL = Duration.ofMinutes(5);
 
-    /** The last free slots are left to the members and the users. */
+    /**
+     * Creates and advances the temporary slot that retains WAL. The slot is created only if two more slots stay free
+     * for members and users.
+     */
     private static final String RETAIN = """
             SELECT pg_create_physical_replication_slot('pgregent_archive', true, true)
             WHERE (SELECT count(*) + 2 < current_setting('max_replication_slots')::int AND bool_or(slot_name = 'pgregent_archive') IS NOT TRUE
@@ -58,7 +61,7 @@ final class ArchiveKeeper implements AutoCloseable {
     private Deadline nextLogin = Deadline.in(Duration.ZERO);
     private Optional<ServerState> lastSeen = Optional.empty();
 
-    /** This changes when PostgreSQL is restarted or gets another configuration. */
+    /** Identifies a postmaster and its configuration, in order to detect a restart or a configuration change. */
     private record ServerState(Optional<String> postmasterId, Optional<String> configuration) {}
 
     ArchiveKeeper(Supplier<PgConfig> config, LocalSql sql, Connections connections, BackupRecords records) {
@@ -74,7 +77,7 @@ final class ArchiveKeeper implements AutoCloseable {
         return late.unconfirmed();
     }
 
-    /** Returns whether this primary has nothing left to archive for its predecessors. Thread-safe. */
+    /** Returns whether this primary has finished archiving the WAL that former primaries left. Thread-safe. */
     boolean isComplete() {
         return late.isComplete();
     }
@@ -109,7 +112,8 @@ final class ArchiveKeeper implements AutoCloseable {
     void check(Observation seen) throws IOException, InterruptedException, PostgresException {
         WalSpool spool = new WalSpool(config.get());
         spool.protectDisk(spool.disk());
-        // A server that does not archive needs no session, and is asked again when its configuration has changed.
+        // No connection is kept to a server that does not archive. Such a server is checked again after a restart, a
+        // configuration change, or UNUSED_INTERVAL.
         ServerState now =
                 new ServerState(seen.postgres().postmasterId(), seen.postgres().configuration());
         boolean changed = !lastSeen.equals(Optional.of(now));
@@ -149,7 +153,8 @@ final class ArchiveKeeper implements AutoCloseable {
         if (!server.standby() && server.usesOwnRepository(seen, config.get())) {
             overflow.protectDisk(server, WhenDiskFull.of(seen.settings().dynamic()), DiskSpace.of(wal()));
         }
-        // A backup that fails leaves a history file too, so for our own backups only the repository counts.
+        // Backup history files count as evidence of a backup only if pgregent's own backups are disabled. The
+        // repository is more reliable, because a failed backup leaves such a file too.
         if (isOpenPrimary(server, seen) && seen.backup().isEmpty()) {
             noteBackups();
         }
@@ -163,7 +168,7 @@ final class ArchiveKeeper implements AutoCloseable {
         }
         records.set(BackupRecords.ARCHIVED, 0);
         late.reset();
-        // The reload may not have taken effect yet.
+        // Right after a change, stay connected for another check: the reload may not have taken effect yet.
         if (!serverHasChanged) {
             nextLogin = Deadline.in(UNUSED_INTERVAL);
             close();

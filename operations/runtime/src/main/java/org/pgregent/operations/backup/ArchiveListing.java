@@ -26,7 +26,10 @@ final class ArchiveListing {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(10);
 
-    /** A checksum follows the name. This matches neither partial segments nor backup history files. */
+    /**
+     * Matches the path of an archived segment, whose name is followed by a checksum. Partial segments and backup
+     * history files do not match.
+     */
     private static final Pattern SEGMENT =
             Pattern.compile("[0-9A-F]{16}/((?!0{8})[0-9A-F]{24})-\\p{XDigit}{40}(\\.\\w+)?");
 
@@ -36,7 +39,7 @@ final class ArchiveListing {
     private final String directory;
     private final WalSegments segments;
 
-    /** The name of the first segment of each run, and that of its last. */
+    /** For each run of consecutive segments, maps the name of the first segment to the name of the last. */
     private final NavigableMap<String, String> runs = new TreeMap<>();
 
     private ArchiveListing(PgBackRest program, BackupCatalog database) {
@@ -45,7 +48,7 @@ final class ArchiveListing {
         this.segments = WalSegments.of(database.backups());
     }
 
-    /** Blocks. */
+    /** Lists the WAL archive of the database. Blocks. */
     static ArchiveIndex read(PgBackRest program, BackupCatalog database)
             throws PostgresException, InterruptedException {
         ArchiveListing listing = new ArchiveListing(program, database);
@@ -106,7 +109,10 @@ final class ArchiveListing {
         return new ArchiveIndex(segments, histories, found);
     }
 
-    /** Only the JSON listing has times, and it is a single line, so it is limited to the files that matter. */
+    /**
+     * Lists the history files and the first and last segment of each run, with their timestamps. Other files are
+     * filtered out, because only the JSON output has timestamps, and pgBackRest prints it as a single line.
+     */
     private JsonNode details() throws PostgresException, InterruptedException {
         StringBuilder filter = new StringBuilder("--filter=history$");
         runs.forEach(

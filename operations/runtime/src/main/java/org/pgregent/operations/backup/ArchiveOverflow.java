@@ -26,14 +26,14 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
     private static final Duration CHECKPOINT_TIMEOUT = Duration.ofMinutes(10);
     private static final long GIGABYTE = 1L << 30;
 
-    /** Blocks until the space is free. */
+    /** Discards unarchived WAL if necessary and allowed, and waits for the checkpoint that frees its space. */
     void protectDisk(ArchivingServer server, WhenDiskFull choice, DiskSpace disk)
             throws IOException, PostgresException, InterruptedException {
         if (choice == WhenDiskFull.STOP || !discard(server, disk)) {
             return;
         }
-        // A hanging archive_command still has its segment open. After PostgreSQL has recycled the segment, the command
-        // would archive newer WAL under the old name.
+        // Kill any running archive_command, which may still have a discarded segment open. After PostgreSQL has
+        // recycled that file, the command would archive newer WAL under the old name.
         ServerProcesses.pidInFile(server.wal().path().getParent())
                 .ifPresent(postmaster -> AuxiliaryProcess.find(postmaster, AuxiliaryProcess.Kind.ARCHIVER)
                         .ifPresent(AuxiliaryProcess::killCommand));
@@ -57,7 +57,7 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
         records.save();
         LOG.error(
                 "Discarding the unarchived WAL from {} to {}, because only {} MB are free. No restore can cross this"
-                        + " gap: repair the repository, and a full backup follows",
+                        + " gap: repair the repository, and a full backup follows automatically",
                 segments.get(0),
                 segments.get(segments.size() - 1),
                 disk.usable() >> 20);
@@ -73,8 +73,9 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
     }
 
     /**
-     * Chooses the segments that only the archive retains. They must take more space than is left, so that a short
-     * outage of the repository causes no gap on a disk that something else has filled.
+     * Chooses the segments that are kept only because they are not archived yet. None is chosen if together they are
+     * smaller than the remaining space. In that case something else has filled the disk, and a short outage of the
+     * repository should not cause a gap in the archive.
      */
     private static List<String> toDiscard(
             ArchivingServer server, List<String> ready, DiskSpace disk, long recycledBytes) {
@@ -88,7 +89,10 @@ record ArchiveOverflow(LocalSql sql, BackupRecords records) {
         return nearlyFull && worthAGap ? removable : List.of();
     }
 
-    /** The space for the WAL that is written until a checkpoint has ended. A small disk needs a larger share. */
+    /**
+     * Returns the free space, in bytes, below which WAL is discarded. It must hold the WAL that is written during a
+     * checkpoint, so a small disk reserves a larger share of its size.
+     */
     private static long reserveOf(DiskSpace disk) {
         long size = disk.used() + disk.usable();
         return Math.max(Math.min(size / 10, 10 * GIGABYTE), Math.min(size / 4, GIGABYTE));

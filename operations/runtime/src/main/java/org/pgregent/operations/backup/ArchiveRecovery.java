@@ -41,8 +41,8 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
             return new RestorePlan.Outcome(server.endOfRecovery(), lastTransaction(), false);
         }
         Optional<Instant> time = plan.request().time();
-        // PostgreSQL recognizes a time only by a later commit, and exits if there is none. It then goes on without a
-        // target, and the plan judges whether it has ended in the right place.
+        // PostgreSQL reaches a target time only when it finds a later commit, and exits if there is none. In that case
+        // the recovery is resumed without a target, and RestorePlan later checks where it ended.
         boolean atTarget = time.isPresent() && recover("--recovery_target_time=" + TIME.format(time.get()));
         if (!atTarget && !recover()) {
             throw failure();
@@ -59,8 +59,8 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
 
     private void prepare() throws PostgresException, InterruptedException {
         server.write(server.log(), "");
-        // Replaying CREATE TABLESPACE would write to the original's directory, which this machine may have. It must
-        // fail instead.
+        // Make pg_tblspc read-only, so that replaying CREATE TABLESPACE fails. The replay would otherwise write to the
+        // original cluster's tablespace directory, which may exist on this machine.
         server.run("", TIMEOUT, "chmod", "500", server.data().resolve("pg_tblspc"))
                 .orThrow();
     }
@@ -68,7 +68,8 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
     private boolean recover(String... target) throws PostgresException, IOException, InterruptedException {
         List<String> options = new ArrayList<>(LOG_FORMAT);
         options.addAll(List.of(target));
-        // A number would need the history file, which is not archived if the timeline is older than the repository.
+        // Use "current" where possible. A timeline number requires the timeline's history file, which the archive may
+        // lack if the timeline is older than the repository.
         boolean staysOnTimeline = plan.timeline().equals(plan.base().timeline());
         options.add("--recovery_target_timeline="
                 + (staysOnTimeline ? "current" : plan.timeline().toString()));
@@ -78,14 +79,15 @@ record ArchiveRecovery(RecoveryServer server, RestorePlan plan) {
     }
 
     private PostgresException failure() throws PostgresException, InterruptedException {
-        String progress =
-                lastTransaction().map(time -> " after the commit of " + time).orElse("");
+        String progress = lastTransaction()
+                .map(time -> " after replaying the commit made at " + time)
+                .orElse("");
         return new PostgresException("the recovery has failed" + progress + ": " + server.logTail());
     }
 
     /**
-     * This reads the log, because pg_last_xact_replay_timestamp() forgets what an earlier start has replayed, and
-     * because the roles of a lost cluster are unknown.
+     * Reads the time of the last replayed transaction from the server log. SQL is no alternative: a restart resets
+     * pg_last_xact_replay_timestamp(), and the role names of a lost cluster are unknown.
      */
     private Optional<Instant> lastTransaction() throws PostgresException, InterruptedException {
         String script = "s/^" + LAST_TRANSACTION + "([0-9-]+) ([0-9:.]+)[+]00$/\\1T\\2Z/p";

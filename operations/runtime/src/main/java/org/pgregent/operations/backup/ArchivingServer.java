@@ -11,7 +11,7 @@ import org.pgregent.pg.config.PgConfig;
 /**
  * The local server's WAL positions and archive settings.
  *
- * @param archives whether it uses archive_command as a primary, and only then
+ * @param archives whether archive_mode is "on" (not "always") and no archive_library is set
  * @param end the position up to which it has written or replayed WAL
  * @param retainedFrom the oldest position that wal_keep_size or a slot retains, apart from the archive's own slot
  */
@@ -50,7 +50,7 @@ record ArchivingServer(
         }
     }
 
-    /** Whether it archives into the repository of {@code regentctl backup}, which ALTER SYSTEM can prevent. */
+    /** Whether archive_command is the one that {@code regentctl backup} has set. ALTER SYSTEM can override it. */
     boolean usesOwnRepository(Observation seen, PgConfig config) {
         Optional<String> own = seen.backup().map(settings -> settings.command(config, "archive-push %p"));
         return own.equals(Optional.of(archiveCommand));

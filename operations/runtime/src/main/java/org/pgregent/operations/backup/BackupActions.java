@@ -50,7 +50,10 @@ public record BackupActions(Dispatcher dispatcher, Backups backups) {
         servePeers();
     }
 
-    /** A request for one member asks what that member has applied. Any other asks what the DCS has. */
+    /**
+     * Returns the repository settings from the DCS. If the request is addressed to one member, or the DCS is
+     * unreachable, it returns the settings that this node has applied.
+     */
     private RepositoryStatus repository(Call<Empty> call) throws RefusedException {
         if (call.only().isEmpty()) {
             ClusterView view = dispatcher.cluster().bestKnown();

@@ -60,7 +60,10 @@ public record BackupCatalog(
             return WalSegments.timelineOf(lastSegment);
         }
 
-        /** The repository has the times in whole seconds. */
+        /**
+         * Returns the earliest time to which this backup can be restored. One second is added, because the repository
+         * truncates times to whole seconds.
+         */
         Instant restorableFrom() {
             return stop.plusSeconds(1);
         }
@@ -92,7 +95,8 @@ public record BackupCatalog(
     }
 
     private static BackupCatalog of(JsonNode stanza) throws PostgresException {
-        // The command exits with 0 whatever it finds. The code 2 means that there is no backup yet.
+        // 'pgbackrest info' exits with 0 even after an error, so check the status code in its output. Status 0 means
+        // OK, and status 2 means that there is no backup yet.
         JsonNode status = stanza.path("repo").path(0).path("status");
         if (!Set.of(0, 2).contains(status.path("code").asInt(-1))) {
             throw new PostgresException("the repository cannot be read: "
@@ -145,7 +149,7 @@ public record BackupCatalog(
                 .max(Comparator.naturalOrder());
     }
 
-    /** A timeline that the cluster has never had belongs to a copy of it. */
+    /** Whether a copy of the cluster took the backup, as shown by a timeline that the cluster has not reached. */
     private static boolean isForeign(Backup backup, ClusterView cluster) {
         Optional<Timeline> highest = highestTimelineOf(cluster);
         return highest.isPresent() && highest.get().isBefore(backup.timeline());
@@ -160,13 +164,13 @@ public record BackupCatalog(
         return cluster.systemId().map(own -> own.value().equals(system)).orElse(true);
     }
 
-    /** Keeps the backups from which a recovery reaches the present. */
+    /** Keeps only the backups that can be recovered up to the cluster's current state. */
     BackupCatalog currentIn(ClusterView cluster) {
         return keeping(
                 backup -> !isForeign(backup, cluster) && !precedes(backup, cluster) && !isAbandoned(backup, cluster));
     }
 
-    /** Whether a failover has left the backup's timeline before the backup ended. */
+    /** Whether a failover branched off the backup's timeline at a WAL position before the end of the backup. */
     private static boolean isAbandoned(Backup backup, ClusterView cluster) {
         return cluster.historyOf(backup.timeline()).stream()
                 .anyMatch(line -> line.switchPoint().isBefore(backup.end()));
@@ -207,7 +211,8 @@ public record BackupCatalog(
                     "the backup is of version %s, from before the last change of the major version: %s"
                             .formatted(found.version, RestorePlan.ACCEPT_GAP));
         }
-        // Without --accept-gap, only a time from before 'upgrade --back' can be reached.
+        // Only --accept-gap needs this check. Without it, a restore of the discarded database succeeds only for a time
+        // before 'upgrade --back'.
         if (hasDiscarded(found) && request.acceptGap() && request.backup().isEmpty()) {
             throw new PostgresException("the last backup before that time is of version " + found.version
                     + ", which 'regentctl upgrade --back' has discarded: name a backup with --set, or use --to latest");
@@ -222,7 +227,7 @@ public record BackupCatalog(
                 .orElse(this);
     }
 
-    /** Whether the cluster has returned from that database to an earlier one. */
+    /** Whether {@code upgrade --back} has discarded the given database and returned to an earlier one. */
     private boolean hasDiscarded(BackupCatalog database) {
         Set<String> earlier = database.databases().map(BackupCatalog::system).collect(Collectors.toSet());
         return databases()
@@ -230,7 +235,10 @@ public record BackupCatalog(
                 .anyMatch(later -> !later.system.equals(database.system) && earlier.contains(later.system));
     }
 
-    /** After {@code upgrade --back}, a database appears a second time, and the one in between was discarded. */
+    /**
+     * Returns the latest database that has backups, skipping any that {@code upgrade --back} has discarded. A discarded
+     * database is listed between two entries with the same system identifier.
+     */
     private BackupCatalog lastWithBackups() {
         if (!backups.isEmpty() || former.isEmpty()) {
             return this;
@@ -242,7 +250,7 @@ public record BackupCatalog(
         return same.orElse(former.get()).lastWithBackups();
     }
 
-    /** Returns the latest backup of any of the databases that has this property. */
+    /** Returns the latest matching backup, including the backups from before major upgrades. */
     Optional<Backup> latestOfAll(Predicate<Backup> wanted) {
         return databases()
                 .flatMap(each -> each.keeping(wanted).latest().stream())
@@ -254,7 +262,7 @@ public record BackupCatalog(
         return latestOfAll(backup -> backup.owner().isPresent()).flatMap(Backup::owner);
     }
 
-    /** Returns the last dynamic configuration that the cluster has left here, as JSON. */
+    /** Returns the latest dynamic configuration that was saved with a backup, as JSON. */
     public Optional<String> lastConfiguration() {
         return latestOfAll(backup -> backup.configuration().isPresent()).flatMap(Backup::configuration);
     }

@@ -38,7 +38,10 @@ public record BackupClone(
     private static final int ROUNDS = 5;
     private static final int PORT = 5435;
 
-    /** The source has at least this much of its latest WAL, with the default of wal_keep_size. */
+    /**
+     * How much of the latest WAL is streamed from the source instead of being read from the archive. With the default
+     * wal_keep_size, the source retains at least this much.
+     */
     private static final long STREAMED_BYTES = 64 << 20;
 
     public BackupClone(ServerParts server) {
@@ -51,7 +54,7 @@ public record BackupClone(
             throws PostgresException, InterruptedException {
         PgConfig config = files.config();
         Repository repository = new Repository(settings, config, connections);
-        // A new node fetches the repository's options from the others.
+        // On a new node, wait until the agent has fetched the repository's options from another member.
         for (Deadline wait = deadline.atMost(CONFIGURATION_TIMEOUT);
                 !repository.isConfigured();
                 wait.pause(Duration.ofMillis(200))) {
@@ -60,7 +63,7 @@ public record BackupClone(
         Optional<Generation> first = generation.get();
         BackupCatalog catalog = repository.catalog();
         Backup backup = catalog.requireLatest();
-        // The WAL with which a generation begins is not archived, so no earlier backup leads to it.
+        // A backup from before the last restore or upgrade is unusable: no archived WAL leads across that event.
         if (first.isPresent() && catalog.precedes(backup, first.get())) {
             throw new PostgresException("there is no backup since the last restore or upgrade");
         }

@@ -19,8 +19,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The few numbers about the archive that must outlast a failover and a restart. Each node saves them, publishes them in
- * its member key, and takes over later ones from the others. Times are in seconds since 1970. Thread-safe.
+ * Timestamps and WAL positions of backups and archiving, which must survive a failover and a restart. Each node saves
+ * them, publishes them in its member key, and adopts newer values from the other members. Times are in seconds since
+ * 1970. Thread-safe.
  */
 public final class BackupRecords {
 
@@ -51,7 +52,7 @@ public final class BackupRecords {
 
     private static final StoredFormat<Stored> FORMAT = new StoredFormat<>(Stored.class, 2);
 
-    /** The first format has pairs such as gap_at=1790000000 between braces. */
+    /** Matches version 1 of the file format, which has pairs such as gap_at=1790000000 between braces. */
     private static final Pattern FIRST_FORMAT = Pattern.compile("\\{[\\w=, ]*}\\s*");
 
     private final Path file;
@@ -82,7 +83,7 @@ public final class BackupRecords {
         return parsed;
     }
 
-    /** Returns the time of the gap in this content of the file, unless a backup has followed it. */
+    /** Parses a records file, and returns the time of the last archive gap unless a backup was taken since. */
     public static Optional<Instant> gapIn(String text) throws IOException {
         return openGap(parse(text));
     }
@@ -110,7 +111,10 @@ public final class BackupRecords {
         return Optional.ofNullable(values.get(name)).map(Instant::ofEpochSecond);
     }
 
-    /** A position in the WAL means nothing to another generation. */
+    /**
+     * After a restore or an upgrade, resets the archived position to the start of the new generation, because earlier
+     * WAL positions no longer apply.
+     */
     void enter(Generation generation) {
         if (get(GENERATION) != generation.id()) {
             set(ARCHIVED, get(ARCHIVED) == 0 ? 0 : generation.start().position().bytes());
@@ -152,7 +156,10 @@ public final class BackupRecords {
         return new TreeMap<>(values);
     }
 
-    /** A time in the future comes from a wrong clock, and would hide all later events. */
+    /**
+     * Adopts newer timestamps from the members. A time in the future is ignored, because it comes from a wrong clock
+     * and would hide later events.
+     */
     void learnFrom(ClusterView cluster, Instant now) {
         for (MemberView member : cluster.members()) {
             for (String name : List.of(GAP, DISCARDED, BACKUP, DRILL_BEGAN, DRILL_PASSED, DRILL_FAILED, SUSPECTED)) {
@@ -181,7 +188,8 @@ public final class BackupRecords {
         try {
             FORMAT.write(file, new Stored(now));
         } catch (StoredFormat.UnknownFormatException e) {
-            // The constructor has warned. Archiving must go on, and the other members have these records too.
+            // The constructor has already warned about the unknown format. The error must not stop archiving, and the
+            // other members have these records too.
             LOG.debug("The backup records are not saved", e);
         }
         saved = now;

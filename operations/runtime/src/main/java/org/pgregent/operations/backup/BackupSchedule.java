@@ -57,8 +57,9 @@ record BackupSchedule(BackupCatalog current, BackupRecords.Snapshot records, Ins
     }
 
     /**
-     * A gap in the archive or a suspected backup requires a full backup, because a differential backup would inherit
-     * the damage. One full backup is enough: if drills still fail, the backup was not the cause.
+     * Whether a full backup is needed because the archive has a gap, or a failed drill suggests a damaged backup. A
+     * differential backup would inherit the damage. Only one full backup is taken: if drills still fail, the backup was
+     * not the cause.
      */
     private boolean needsNewChain() {
         if (records.hasGap()) {
@@ -90,7 +91,7 @@ record BackupSchedule(BackupCatalog current, BackupRecords.Snapshot records, Ins
         return current.keeping(Backup::full).latest().map(Backup::start);
     }
 
-    /** Also true if the event has never happened. */
+    /** Whether the event is at least this many days old, or has never happened. */
     private boolean isOlder(Optional<Instant> time, int days) {
         return time.isEmpty() || !time.get().plus(Duration.ofDays(days)).isAfter(now);
     }

@@ -19,7 +19,10 @@ import org.pgregent.pg.config.BackupSettings;
 record BackupSection(Map<String, Object> values) {
     private static final int KEEP_DAYS = 14;
 
-    /** The locations of the untrusted repositories that were given up, by their IDs. The nodes keep their keys. */
+    /**
+     * The setting that maps the ID of each former, untrusted repository to its location. The nodes keep the credentials
+     * of these repositories, so that restores from them remain possible.
+     */
     private static final String FORMER = "former";
 
     static BackupSection in(Map<String, Object> postgresql) {
@@ -89,7 +92,10 @@ record BackupSection(Map<String, Object> values) {
                         + ": name one of them, or omit --from for the present one");
     }
 
-    /** A cluster that began its backups before repositories had owners keeps its repository without one. */
+    /**
+     * Returns the owner ID for the requested repository: the cluster's existing ID, or else {@code newOwner}. A
+     * repository that an older pgregent has set up without an owner gets one only with --take-over.
+     */
     Optional<String> ownerFor(EnableBackups request, String newOwner) {
         Optional<String> owner = BackupSettings.ownerIn(values);
         boolean staysAsItIs = isAt(request.repository().location()) && !request.takeOver();
@@ -99,7 +105,7 @@ record BackupSection(Map<String, Object> values) {
     /**
      * Whether a repository will be trusted once it is in use.
      *
-     * @param unexposed whether all members have found it empty, and closed to their former keys
+     * @param unexposed whether all members have found it empty, and protected by secrets that they have not used before
      */
     boolean wouldTrust(String location, boolean unexposed) {
         if (isAt(location)) {
@@ -123,11 +129,12 @@ record BackupSection(Map<String, Object> values) {
         if (!isAt(location)) {
             keepForRestores(section);
         }
-        // The agents replace this archive_command. On a node that runs Patroni, it must not discard WAL.
+        // The agents override this archive_command, but a node that still runs Patroni uses it. The command "false"
+        // always fails, so such a node keeps its WAL.
         return patch(section, Json.ordered("archive_mode", "on", "archive_command", "false", "archive_library", null));
     }
 
-    /** Returns the patch that disables backups. The owner and any lack of trust outlast that. */
+    /** Returns the patch that disables backups. It leaves the owner ID and the trust flag in the configuration. */
     Map<String, Object> disabling() {
         Map<String, Object> section = Json.ordered("id", null, "repo", null, "keep_days", null);
         keepForRestores(section);

@@ -11,7 +11,7 @@ import org.pgregent.pg.config.BackupSettings;
  * @param error why the repository cannot be read, or the last backup has failed
  * @param busy whether a backup is running, or the repository has not been read yet
  * @param gap when WAL was found to be missing, unless there is a later backup
- * @param discarded whether a primary has made that gap, to keep its disk from filling
+ * @param discarded whether a primary has caused the gap by discarding WAL, to keep its disk from filling
  * @param unconfirmed the number of WAL files from before the promotion that could not be archived so far
  * @param defects what is wrong with the repository's content
  * @param drill when the last successful drill ended

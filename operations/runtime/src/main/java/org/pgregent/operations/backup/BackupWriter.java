@@ -14,7 +14,8 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 
 /**
- * Adds backups to a repository, and keeps the dynamic configuration with the latest. Its methods block. Thread-safe.
+ * Takes backups, and stores the dynamic configuration as an annotation of the latest backup. Its methods block.
+ * Thread-safe.
  */
 final class BackupWriter {
 
@@ -43,7 +44,10 @@ final class BackupWriter {
         }
     }
 
-    /** The WAL does not contain the configuration, so a rebuilt cluster would otherwise lose the last changes. */
+    /**
+     * Stores the dynamic configuration with the latest backup. The WAL does not contain the configuration, so a rebuilt
+     * cluster would otherwise lose the changes made since that backup.
+     */
     void saveConfiguration(Repository repository, BackupCatalog current, ClusterView cluster)
             throws PostgresException, IOException, InterruptedException {
         if (current.latest().isEmpty() || cluster.config().isEmpty()) {

@@ -136,7 +136,8 @@ public final class Backups implements AutoCloseable {
             repeat(archive::archiveLate);
             repeat(this::schedule);
         }
-        // pgBackRest's locks are per machine, so the next leader could start a second backup.
+        // Cancel a running backup after a demotion, or when backups are disabled. pgBackRest's locks are per machine,
+        // so they would not keep the next leader from starting a second backup concurrently.
         if (now.backup().isEmpty() || demoted) {
             operations.stop(BACKUP, demoted ? "this node is no longer the primary" : "backups were disabled");
         }
@@ -322,7 +323,10 @@ public final class Backups implements AutoCloseable {
         }
     }
 
-    /** After an upgrade, pgBackRest archives nothing until the primary has told it of the new database. */
+    /**
+     * Reads the catalog. After a major upgrade, the primary also runs stanza-upgrade here, because pgBackRest archives
+     * no WAL of the new database until then.
+     */
     private BackupCatalog catalog(Repository repository) throws PostgresException, InterruptedException {
         BackupCatalog catalog = repository.catalog();
         boolean isOutdated = hasAnotherDatabaseThan(catalog);
@@ -342,7 +346,8 @@ public final class Backups implements AutoCloseable {
         if (generation.isPresent()) {
             return !generation.get().system().value().equals(catalog.system());
         }
-        // 'regent recover' on a held standby returns to the old database without a generation.
+        // The database can also change without a generation record. This happens if 'regent recover' runs on the
+        // standby that an upgrade has kept on the old version.
         Optional<String> own = cluster().systemId().map(SystemId::value);
         if (own.isEmpty() || own.get().equals(catalog.system())) {
             return false;
@@ -391,7 +396,7 @@ public final class Backups implements AutoCloseable {
                 statement -> statement.execute("SELECT txid_current(), pg_create_restore_point('" + name + "')"));
         sql.checkpoint(Deadline.in(RETRY_INTERVAL));
         repository.flush();
-        // Shortly after a failover, the former primary's last files may still be on their way.
+        // Shortly after a failover, this node may still be archiving the former primary's last WAL files.
         for (Deadline wait = Deadline.in(TIMEOUT.multipliedBy(2));
                 !archive.isComplete();
                 wait.pause(Duration.ofMillis(200))) {

@@ -12,11 +12,15 @@ import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.sql.Connections;
 
 /**
- * Looks for damage in the copy of a drill. It changes the copy, which must be discarded afterwards. Its methods block.
+ * Checks the database copy that a drill has restored for corruption. The check modifies the copy, which must be
+ * discarded afterwards. Its methods block.
  */
 record DrillCheck(RestoredCopy copy) {
 
-    /** A name can contain any byte, and could pass for a connection string, so each becomes a percent-encoded URI. */
+    /**
+     * Lists the databases as percent-encoded URIs. A plain database name can contain any character, and psql could
+     * mistake it for a connection string.
+     */
     private static final String DATABASES = """
             SELECT 'postgresql:///' || regexp_replace(encode(convert_to(datname, 'SQL_ASCII'), 'hex'), '..', '%\\&', 'g')
             FROM pg_database WHERE datallowconn AND datconnlimit <> -2""";
@@ -33,8 +37,8 @@ record DrillCheck(RestoredCopy copy) {
             client("pg_dumpall", "--no-sync", "--file=/dev/null");
             return;
         }
-        // pg_amcheck calls the functions in the extension's schema as the superuser. An ordinary user can overload
-        // them in a schema such as public, but not in pg_catalog, where pg_amcheck installs a missing extension.
+        // Drop amcheck, so that pg_amcheck reinstalls it in pg_catalog. In a schema such as public, an ordinary user
+        // could overload the extension's functions, which pg_amcheck calls as the superuser.
         for (String database :
                 client("psql", "-XAtc", DATABASES, copy.files().config().database())) {
             client("psql", "-Xqc", "DROP EXTENSION IF EXISTS amcheck CASCADE", database);
@@ -42,7 +46,10 @@ record DrillCheck(RestoredCopy copy) {
         client("pg_amcheck", "--all", "--install-missing=pg_catalog", "--heapallindexed");
     }
 
-    /** With a short timeout, the owner of a database could make every drill fail. */
+    /**
+     * Returns session options that disable the timeouts. The owner of a database could otherwise make every drill fail
+     * by setting a short timeout.
+     */
     private String options() throws PostgresException {
         int version = PgVersions.ofDataDirectory(copy.data());
         return OPTIONS + " -c idle_in_transaction_session_timeout=0"
@@ -50,7 +57,7 @@ record DrillCheck(RestoredCopy copy) {
                 + (version >= 17 ? " -c transaction_timeout=0" : "");
     }
 
-    /** Returns the URIs that the program has printed. */
+    /** Runs a client program on the copy, and returns the database URIs in its output, if any. */
     private List<String> client(String program, String... arguments) throws PostgresException, InterruptedException {
         List<String> command =
                 new ArrayList<>(List.of(copy.programs().find(program).toString()));

@@ -65,7 +65,7 @@ public final class LateArchiver {
         return complete;
     }
 
-    /** Notes that the server is not a primary that archives. */
+    /** Clears the reported progress. Called when the server is a standby or does not archive. */
     void reset() {
         complete = false;
         unconfirmed = 0;
@@ -88,8 +88,9 @@ public final class LateArchiver {
     }
 
     /**
-     * PostgreSQL archives a history file only once, so a repository that is enabled later lacks it, and no recovery
-     * could name that timeline as its target. Returns whether nothing is left to do.
+     * Archives the current timeline's history file, which a recovery needs in order to target that timeline. PostgreSQL
+     * archives the file only once, so a repository that is enabled later lacks it. Returns false if another attempt is
+     * needed.
      */
     private boolean archiveOwnHistory(ArchivingServer server, Observation seen)
             throws IOException, InterruptedException {
@@ -116,8 +117,8 @@ public final class LateArchiver {
         boolean hasNoRestoreCommand = restore.isPresent() && restore.get().isBlank();
         for (Path copy : new WalSpool(config.get()).files(system.get())) {
             String file = copy.getFileName().toString();
-            // Many commands fail on a duplicate. The leader's position is read before the attempt, because it explains
-            // a failure only if the leader had already archived the file by then.
+            // Many archive commands fail if the file is already archived. To recognize that case, check before the
+            // attempt whether the leader has archived past this file.
             boolean leaderHasPassedIt =
                     records.get(BackupRecords.ARCHIVED) > server.wal().startOf(file);
             boolean archived = archiveIfMissing(copy, server, seen);
@@ -141,7 +142,10 @@ public final class LateArchiver {
         return isInArchive(path, restore) || run(server.archiveCommand(), file, path);
     }
 
-    /** Checks the archive first, because many archive commands fail on a duplicate, and some overwrite it. */
+    /**
+     * Whether the archive has the complete file. Callers check this before archiving, because many archive commands
+     * fail on an existing file, and some overwrite it.
+     */
     private boolean isInArchive(Path own, Optional<String> restore) throws IOException, InterruptedException {
         Path fetched = wal().resolve("pgregent.fetched");
         try {
@@ -151,7 +155,7 @@ public final class LateArchiver {
             }
             boolean isTruncated = fetched.toFile().length() < own.toFile().length();
             if (isTruncated) {
-                LOG.warn("The archive has only a part of {}. If this message recurs, delete that part", file);
+                LOG.warn("The archive has only a part of {}. If this message recurs, delete the truncated file", file);
             }
             return !isTruncated;
         } finally {
@@ -159,7 +163,10 @@ public final class LateArchiver {
         }
     }
 
-    /** A file in an untrusted repository proves nothing. pgBackRest accepts a duplicate only if it is identical. */
+    /**
+     * Returns the command that checks whether a file is archived, or empty if the repository is untrusted and its files
+     * could be forged. Archiving again is then safe: pgBackRest accepts a duplicate only if it is identical.
+     */
     private Optional<String> restoreCommand(ArchivingServer server, Observation seen) {
         if (BackupSettings.forbidRestores(seen.settings().dynamic())) {
             return Optional.empty();
@@ -172,7 +179,7 @@ public final class LateArchiver {
                 .formatted(seen.postgres().wal().timeline().orElseThrow().number());
     }
 
-    /** Returns whether nothing is left to do. */
+    /** Archives the WAL that former primaries left unarchived. Returns false if another attempt is needed. */
     private boolean archiveInherited(ArchivingServer server, Observation seen)
             throws IOException, InterruptedException, PostgresException {
         Optional<String> restore = restoreCommand(server, seen);
@@ -213,8 +220,8 @@ public final class LateArchiver {
     }
 
     /**
-     * Returns false if the file needs another attempt. A failure proves something only while the archive works for
-     * other files.
+     * Archives the file if the archive lacks it, and returns false if another attempt is needed. The agent gives up on
+     * a file only while archiving works for other files, since the archive may otherwise just be unreachable.
      */
     private boolean isArchived(String file, Optional<String> restore, ArchivingServer server, boolean archiverWorks)
             throws IOException, InterruptedException {
@@ -250,7 +257,10 @@ public final class LateArchiver {
         return false;
     }
 
-    /** Whether PostgreSQL keeps up with the segments of a later timeline, which rules out a full or lost archive. */
+    /**
+     * Whether PostgreSQL has archived segments of a later timeline and has none waiting. If so, the archive is neither
+     * full nor unreachable.
+     */
     private boolean hasArchivedAfter(String file) throws IOException {
         try (Stream<Path> status = Files.list(wal().resolve("archive_status"))) {
             List<String> later = status.map(entry -> entry.getFileName().toString())

@@ -29,8 +29,8 @@ import org.pgregent.pg.process.ControlData;
 import org.pgregent.pg.process.Programs;
 
 /**
- * Reads the WAL of a data directory for a command that root runs. It needs no server. Only the directory's owner opens
- * the files, which could be links to root's. Its methods block.
+ * Reads the WAL of a data directory without a running server, for commands that run as root. The files are opened as
+ * the directory's owner, because they could be symbolic links to files that only root may access. Its methods block.
  *
  * @param asOwner the command prefix that runs a program as the directory's owner
  */
@@ -97,8 +97,8 @@ public record LocalWal(List<String> asOwner, Programs programs, Path dataDir) {
     }
 
     /**
-     * Marks the history files of the timelines that the next promotion skips as archived. Their placeholders would
-     * otherwise replace the real files, because pgBackRest overwrites a history file.
+     * Creates .done files for the history files of the timelines that the next promotion skips. Those history files are
+     * only placeholders. If they were archived, pgBackRest would overwrite the real files with them.
      */
     public void markHistoriesArchived(Timeline last) throws PostgresException, IOException, InterruptedException {
         for (long number = timeline().number() + 1; number <= last.number(); number++) {
@@ -119,8 +119,9 @@ public record LocalWal(List<String> asOwner, Programs programs, Path dataDir) {
     }
 
     /**
-     * Reads a history from the segment {@code first} on. Each segment is taken from the first directory that has it.
-     * pg_waldump cannot follow a timeline switch, so it gets links that all have the name of the last timeline.
+     * Finds the end of the valid WAL, starting at the segment {@code first}. Each segment is taken from the first
+     * directory that has it. pg_waldump cannot follow a timeline switch, so it reads symbolic links that are named as
+     * if all segments were on the last timeline.
      */
     End scan(WalHistory history, long first, List<Path> directories)
             throws PostgresException, IOException, InterruptedException {

@@ -27,15 +27,15 @@ import org.pgregent.pg.process.GenerationFile;
 import org.pgregent.pg.process.Programs;
 
 /**
- * Restores the database of a lost cluster on a machine without an agent. It only reads the repository, and nothing that
- * it leaves has the keys. Its methods block.
+ * Restores the database of a lost cluster on a machine without an agent. It never writes to the repository, and leaves
+ * no file with the repository's credentials behind. Its methods block.
  *
  * @param asOwner the command prefix that runs a program as the user postgres
  * @param work a private directory, which {@link #remove} deletes
  */
 public record RebuiltDatabase(List<String> asOwner, Path work) {
     static final StoredFormat<Recovered> RECOVERED = new StoredFormat<>(Recovered.class, 1);
-    /** Names the last file that the archive had at the restore. */
+    /** A file in the data directory. It names the last WAL segment that was archived at the time of the restore. */
     private static final String ORIGIN = "pgregent.restored-up-to";
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
@@ -95,10 +95,10 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
         }
     }
 
-    /** Equal attempts restore the same data. */
+    /** The inputs of a restore. Two attempts with equal inputs restore the same data. */
     record Attempt(String system, String backup, long timeline, Instant time, long lastSegment) {}
 
-    /** The file "recovered", with which a repeated command need not repeat the recovery. */
+    /** The content of the file "recovered". It records a finished recovery, which a repeated command can reuse. */
     record Recovered(Attempt attempt, long timeline, long lsn, Instant asOf, boolean atTarget) {
         RestorePlan.Outcome outcome() {
             return new RestorePlan.Outcome(
@@ -152,8 +152,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                     ? Optional.of(source.plan.judge(last.outcome()))
                     : Optional.empty();
         } catch (PostgresException | IOException unusable) {
-            // The archive may have been repaired since a recovery that ended early.
-            progress.accept("The last attempt has not restored what is requested, so it is repeated");
+            // Restore again: if the last recovery ended too early, the archive may have been repaired since.
+            progress.accept("The result of the last attempt cannot be reused, so the restore starts again");
             return Optional.empty();
         }
     }
@@ -186,7 +186,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
         BackupCatalog catalog = source.database;
         RecoveryServer server = restoredServer(bin);
         server.write(server.data().resolve(ORIGIN), catalog.lastSegment());
-        // The lost cluster may have begun a timeline without archiving any of it, and one number must stay unused.
+        // Add 1 because the lost cluster may have begun a timeline that it never archived. Add 2 so that one timeline
+        // number stays unused before the new timeline.
         List<String> output = server.beginGeneration(
                 Math.max(server.timeline(), source.archive.highestTimeline() + 1) + 2, statements);
         server.write(
@@ -203,7 +204,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /**
-     * Whether the cluster from whose backup this data directory was rebuilt has archived since, and thus still exists.
+     * Whether this data directory was rebuilt from the backup of a cluster that still exists. The evidence is that the
+     * original cluster has archived more WAL since the restore.
      */
     static boolean hasLivingOriginal(Path dataDir, BackupCatalog catalog) throws IOException {
         Path origin = dataDir.resolve(ORIGIN);
@@ -217,7 +219,10 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
                 && catalog.lastTimeline() < own.get().start().timeline().number();
     }
 
-    /** Moves the data into place, and its tablespaces beside it. The lost cluster's configuration files stay behind. */
+    /**
+     * Moves the restored data to {@code dataDir}, and its tablespaces next to that directory. The lost cluster's
+     * postgresql*.conf files and its saved dynamic configuration are deleted.
+     */
     public void install(Path dataDir) throws PostgresException, InterruptedException {
         owner().run("", Repository.UNLIMITED, "sh", "-ec", """
                 mkdir -p "${1%/*}"
@@ -236,8 +241,8 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     /**
-     * Deletes the repository's keys. The other files are deleted too, unless the restore is complete, because it may
-     * have taken hours. Returns whether the restored database was kept.
+     * Deletes the work directory. If it holds a completed restore, which may have taken hours, only the repository's
+     * credentials are deleted. Returns whether the restored database was kept.
      */
     public boolean remove() throws PostgresException, InterruptedException {
         owner().stop("immediate");

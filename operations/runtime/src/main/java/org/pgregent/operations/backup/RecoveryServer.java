@@ -39,12 +39,15 @@ public record RecoveryServer(
         List<String> asOwner, Programs programs, Path data, Path sockets, int port, Map<String, String> parameters) {
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
 
-    /** Makes a program end with the thread that has started it, so that a killed agent leaves none behind. */
+    /**
+     * A command prefix that kills the program when the thread that started it exits. A killed agent therefore leaves no
+     * orphan process.
+     */
     public static final List<String> BOUND = List.of("setpriv", "--pdeathsig", "KILL", "--");
 
     /**
-     * Without background workers, no subscription and no job scheduler runs. max_worker_processes may be lower than on
-     * the primary only if hot_standby is off.
+     * Options that isolate the server. Background workers are disabled, so that no subscription or job scheduler runs.
+     * This requires hot_standby=off, or else max_worker_processes could not be lower than on the primary.
      */
     private static final List<String> ISOLATED = List.of(
             "--listen_addresses=",
@@ -86,8 +89,8 @@ public record RecoveryServer(
     }
 
     /**
-     * Copies a backup into this data directory, and its tablespaces beside it. pgBackRest would take the last timeline
-     * in the archive for the latest, even one of another history, so {@link ArchiveRecovery} sets the targets.
+     * Copies a backup into this data directory, and its tablespaces next to it. {@link ArchiveRecovery} sets the
+     * recovery target later, because pgBackRest would choose the archive's highest timeline, even an unrelated one.
      */
     void restoreFiles(PgBackRest program, BackupCatalog.Backup backup, Consumer<String> progress)
             throws PostgresException, InterruptedException {
@@ -122,7 +125,7 @@ public record RecoveryServer(
     boolean tryToStart(List<String> moreOptions) throws PostgresException, IOException, InterruptedException {
         if (!mayBeRunning()) {
             String all = BackupSettings.quoted(options()) + " " + BackupSettings.quoted(moreOptions);
-            // A failure shows in the loop below, and the log has the server's own reason.
+            // The exit code is ignored: the loop below detects a failed start, and the server log has the reason.
             run("", TIMEOUT, programs.find("pg_ctl"), "start", "-D", data, "-l", log(), "-o", all);
         }
         for (Deadline end = Deadline.in(Repository.UNLIMITED); !isReady(); end.pause(Duration.ofMillis(250))) {
@@ -145,7 +148,10 @@ public record RecoveryServer(
         return new ServerLog(log(), data).tail().replaceFirst(" \\(more in .*", "");
     }
 
-    /** Without CAP_SYS_PTRACE, even root cannot see the working directory of the server, but only its command line. */
+    /**
+     * Whether the process in postmaster.pid uses this data directory. If its working directory is hidden, as it is even
+     * from root without CAP_SYS_PTRACE, its command line is checked instead.
+     */
     private boolean mayBeRunning() {
         long pid = ServerProcesses.pidInFile(data).orElse(0);
         if (ProcFs.hidesWorkingDirectory(pid)) {
@@ -170,7 +176,10 @@ public record RecoveryServer(
         }
     }
 
-    /** Returns the timeline of the recovered server, which has a history file even before its first checkpoint. */
+    /**
+     * Returns the recovered server's timeline. It is taken from the newest history file, which exists even before the
+     * first checkpoint.
+     */
     long timeline() {
         return new SkippedTimelines(data).newest().map(Timeline::number).orElse(1L);
     }
@@ -185,7 +194,8 @@ public record RecoveryServer(
         start();
         stop("fast");
         if (timeline() >= timeline) {
-            throw new PostgresException("the copy has used timeline " + timeline + " already: repeat this command");
+            throw new PostgresException("the restored copy cannot start the new timeline " + timeline
+                    + ", because it has already used it: repeat this command");
         }
         promoteTo(timeline);
         List<String> output = runInSingleUserMode(statements);

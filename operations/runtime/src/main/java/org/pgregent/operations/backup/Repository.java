@@ -30,7 +30,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
     private static final Pattern OPTION = Pattern.compile("repo1-(type|path|(s3|storage|cipher)-[a-z-]+)=\\P{Cntrl}+");
     private static final Pattern PERCENT = Pattern.compile("(?:backup|restore) file .*[( ](\\d+)(?:\\.\\d+)?%\\)");
 
-    /** After a partial write, pgBackRest exits with this code, but can name the reason of an earlier error. */
+    /** pgBackRest's exit code for a failed write. After a partial write, its message may give the wrong cause. */
     private static final int WRITE_ERROR = 64;
 
     /** With less free space than this, a repository may have no room for another segment. */
@@ -57,7 +57,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
         return Files.exists(settings.file(config));
     }
 
-    /** Returns the lines that are the same on all nodes. They include the keys. */
+    /** Returns the lines of pgBackRest's configuration that are the same on all nodes, including the credentials. */
     List<String> options() throws IOException {
         return Files.readAllLines(settings.file(config)).stream()
                 .filter(OPTION.asMatchPredicate())
@@ -90,7 +90,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                 AtomicFiles.PRIVATE_FILE);
     }
 
-    /** Creates the cluster's place in the repository. pgBackRest refuses if another database has it. */
+    /** Creates the cluster's stanza in the repository. This fails if the stanza belongs to another database. */
     void create() throws PostgresException, InterruptedException {
         run(SHORT, line -> {}, List.of("--io-timeout=5", "stanza-create"));
     }
@@ -123,7 +123,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
                         .toList());
     }
 
-    /** Sets a note on a backup. It travels in the environment, which other users cannot see. */
+    /** Annotates a backup. The value is passed in an environment variable, which other users cannot see. */
     void annotate(BackupCatalog.Backup backup, Annotation note, String value)
             throws PostgresException, InterruptedException {
         run(
@@ -151,7 +151,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
         return Optional.empty();
     }
 
-    /** A file system without a known size reports zero for both. */
+    /** A file system of unknown size reports zero total and zero usable space, and does not count as full. */
     private static boolean isFull(File directory) {
         return directory.getTotalSpace() > 0 && directory.getUsableSpace() < FREE_BYTES_MIN;
     }
@@ -203,7 +203,7 @@ record Repository(BackupSettings settings, PgConfig config, Connections connecti
     }
 
     private static String errorOf(Commands.Result result) {
-        // The lines that follow an error can quote requests and responses, with the name of the key.
+        // Report only the ERROR line. The following lines can quote HTTP requests that contain the S3 key ID.
         for (String line : result.lines()) {
             if (line.contains("ERROR: ")) {
                 String error = line.replaceFirst(".*?ERROR: ", "").replaceFirst(":$", "");

@@ -20,8 +20,8 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     /**
-     * This runs on the primary first, which creates the stanza. A standby that then finds the stanza uses the same
-     * repository.
+     * Configures the repository on this node and inspects it. The primary does this first and creates the stanza. If a
+     * standby then finds the stanza, both nodes reach the same repository.
      */
     RepositoryFindings prepare(List<String> options) throws PostgresException, IOException, InterruptedException {
         repository.configure(options);
@@ -48,7 +48,7 @@ record RepositoryReports(Repository repository, LocalSql sql, boolean onPrimary)
         });
     }
 
-    /** Makes the cluster of these settings the repository's owner. */
+    /** Makes this cluster the repository's owner, by writing its owner ID to the latest backup. */
     void takeOver() throws PostgresException, InterruptedException {
         Optional<BackupCatalog.Backup> latest = repository.catalog().latestOfAll(backup -> true);
         String owner =

@@ -47,7 +47,10 @@ record RepositorySetup(Dispatcher dispatcher) {
     private static final Duration APPLY_TIMEOUT = Duration.ofMinutes(1);
     private static final Duration POLL = Duration.ofMillis(500);
 
-    /** Returns the leader. Each agent checks the protection of the keys before it passes them on. */
+    /**
+     * Returns the leader, which handles the request. A request with credentials is refused here, before it is
+     * forwarded, unless the agents verify each other with TLS.
+     */
     MemberView placement(EnableBackups request) throws RefusedException {
         requireProtectedKeys(request.repository());
         return cluster().leader();
@@ -84,7 +87,7 @@ record RepositorySetup(Dispatcher dispatcher) {
             try {
                 planned = RepositorySwitch.of(present, request, tryOnAll(view, trial, progress));
             } finally {
-                // The plan may never be confirmed.
+                // Delete the credentials from the nodes again, because the operator may never confirm the plan.
                 forget(view, ref.id(), progress);
             }
             return new Draft(
@@ -104,7 +107,10 @@ record RepositorySetup(Dispatcher dispatcher) {
         };
     }
 
-    /** The primary comes first. A standby that then finds what the primary has created uses the same repository. */
+    /**
+     * Tests the repository on every member. The primary goes first and creates the stanza. If a standby then finds the
+     * stanza, both nodes reach the same repository.
+     */
     private Map<String, RepositoryFindings> tryOnAll(ClusterView view, RepositoryTrial trial, Consumer<String> progress)
             throws RefusedException, InterruptedException {
         Map<String, RepositoryFindings> findings = new LinkedHashMap<>();
@@ -151,7 +157,10 @@ record RepositorySetup(Dispatcher dispatcher) {
         }
     }
 
-    /** Reads the configuration again, so that a change of any other setting does not make the switch fail. */
+    /**
+     * Reads the cluster again, and throws if the backup settings have changed since the plan was made. Changes to other
+     * settings are accepted.
+     */
     private ClusterView unchangedSince(BackupSection planned) throws RefusedException {
         ClusterView now = cluster().read();
         if (!BackupSection.of(now).equals(planned)) {
@@ -235,7 +244,7 @@ record RepositorySetup(Dispatcher dispatcher) {
         return dispatcher.registry().start(kind, origin, body);
     }
 
-    /** Waits until all agents use the repository with this ID, or none if it is empty. */
+    /** Waits until all agents use the repository with this ID. If {@code id} is empty, waits until they use none. */
     private void awaitRepository(ClusterView view, Optional<String> id) throws AdminException, InterruptedException {
         Deadline deadline = Deadline.in(APPLY_TIMEOUT);
         for (MemberView member : view.members()) {

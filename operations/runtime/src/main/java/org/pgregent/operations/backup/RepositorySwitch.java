@@ -15,7 +15,7 @@ import org.pgregent.pg.config.BackupSettings;
  * @param toRestart the members on which archive_mode is off
  */
 record RepositorySwitch(List<Loss> losses, List<String> toRestart, boolean takesOver, boolean trusted) {
-    /** @param findings those of all members by their names, the primary first */
+    /** @param findings each member's result of testing the repository, by member name, with the primary first */
     static RepositorySwitch of(BackupSection present, EnableBackups request, Map<String, RepositoryFindings> findings)
             throws RefusedException {
         String location = request.repository().location();

@@ -42,7 +42,10 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
         return requested;
     }
 
-    /** The stolen S3 keys should have been revoked. Their successors may then be able to read the former path. */
+    /**
+     * Prepares a former repository for reading. Its S3 keys may have been revoked after a theft. If they fail, the
+     * current repository's keys are tried, provided that both repositories are on the same server.
+     */
     private void openFormer() throws PostgresException, IOException, InterruptedException {
         if (!requested.isConfigured()) {
             throw new PostgresException(
@@ -72,7 +75,10 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
         }
     }
 
-    /** Returns whether the repository is still empty, and this node's other files give no access to it. */
+    /**
+     * Whether the repository has no backups yet, and shares no secret with this node's other repository configurations,
+     * which may have been stolen.
+     */
     static boolean isUnexposed(Repository requested, BackupCatalog catalog) throws IOException {
         List<String> exposed = new ArrayList<>();
         try (DirectoryStream<Path> files =
@@ -88,7 +94,8 @@ record RepositoryTrust(Optional<BackupSettings> current, Repository requested) {
     }
 
     /**
-     * A new path or new S3 keys alone prove nothing, because the thief's access may not have been revoked.
+     * Whether the repository is encrypted and uses none of the possibly stolen secrets. A new path or new S3 keys alone
+     * are not enough, because the thief's access may not have been revoked.
      *
      * @param exposed empty if backups were disabled before the rotation, so that any secret may be a former one
      */

@@ -42,7 +42,7 @@ import org.pgregent.pg.config.PgConfig;
 import org.pgregent.pg.config.PgConfigFiles;
 import org.pgregent.pg.process.Programs;
 
-/** Runs this node's drills and the operator's copy, one at a time.  Thread-safe. */
+/** Runs this node's drills and the restores that an operator requests, one at a time. Thread-safe. */
 public final class RestoreJobs {
 
     private final OperationRegistry operations;
@@ -72,7 +72,7 @@ public final class RestoreJobs {
         this.drillCopy = new RestoredCopy(files, programs, "drill", 5434);
     }
 
-    /** Removes what a killed agent has left, and cancels a restore before it fills the disk. */
+    /** Removes unfinished copies that a killed agent has left, and cancels a restore before it fills the disk. */
     void protectDisk() throws AdminException, IOException, PostgresException, InterruptedException {
         if (operations.isRunning(Exclusions.OF_COPIES) && copy.lackOfRoom(0).isPresent()) {
             operations.stopAndWait(
@@ -115,21 +115,21 @@ public final class RestoreJobs {
     }
 
     /**
-     * A recovery to the end of the archive would pass despite a gap, so the drill must reach a restore point that is
-     * new.
+     * Creates a restore point on the primary, recovers a backup up to it, and checks the result. Without that target,
+     * the recovery would stop at a gap in the archive and still appear successful.
      */
     private String drill(Repository repository, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         Instant began = Instant.now();
         boolean suspectsBackup = false;
         try {
-            // A backup that ends after the restore point could not be recovered to it.
+            // List the backups before creating the restore point, so that all listed backups end before it.
             BackupCatalog catalog = repository.catalog();
             String restorePoint = markOnPrimary(progress);
             RestorePlanner planner = planner(repository, catalog, catalog, Optional.of(began), Optional.empty());
             drillCopy.discard();
             drillCopy.requireRoom(catalog.requireLatest().bytes());
-            // A new backup cures none of the failures up to here.
+            // From here on, a failure may mean that the backup is damaged and a new full backup is needed.
             suspectsBackup = true;
             RestorePlan plan = planner.plan(RestoreTarget.LATEST);
             drillCopy.restoreFiles(repository, plan, progress).toRestorePoint(restorePoint);
@@ -169,7 +169,8 @@ public final class RestoreJobs {
         if (!copy.isComplete()) {
             copy.restore(repository, plan(repository, former, request, progress), progress);
         } else if (!copy.content().atTarget() || !copy.content().target().equals(request)) {
-            // The archive goes on, so a copy that has reached its end may lack what the same request would get now.
+            // An existing copy is reused only if it stopped at the requested target. A copy that was recovered to the
+            // end of the archive may be outdated, because the archive keeps growing.
             throw new RefusedException(
                     "this node has a copy as of " + copy.content().asOf()
                             + ": remove it with 'regentctl restore --discard' first,"
@@ -183,7 +184,7 @@ public final class RestoreJobs {
         if (!copy.isComplete()) {
             throw new RefusedException(
                     Reason.NOT_FOUND,
-                    "it has no restored copy: add --to TIME, or name the node that has one with --member");
+                    "this node has no restored copy:" + " add --to TIME, or name the node that has one with --member");
         }
         RestoredContent content = contentOfCopy();
         PgConfig config = files.config();
@@ -196,7 +197,10 @@ public final class RestoreJobs {
                 content.describe("The copy") + "\nIt is running on " + config.name() + ". The cluster is unchanged.");
     }
 
-    /** Trust is judged now, because a theft may have been noticed only after the restore. */
+    /**
+     * Whether the copy comes from the current repository, and that repository is still trusted. A theft of its
+     * credentials may have been noticed only after the restore.
+     */
     public boolean isCopyTrusted() throws IOException {
         Optional<BackupSettings> present = settings.get();
         return present.isPresent() && present.get().trusted() && copy.isFrom(present.get());
@@ -220,10 +224,10 @@ public final class RestoreJobs {
                     "the repository has nothing since the last change of the major version, only version "
                             + database.version() + ": " + RestorePlan.ACCEPT_GAP);
         }
-        // This fails before the restore, which may take hours.
+        // Check that this PostgreSQL version is installed before starting a restore that may take hours.
         copy.programsOf(database.version());
         if (former) {
-            // The primary archives elsewhere by now, so its flush would not make this archive complete.
+            // Do not ask the primary to archive its latest WAL, because it no longer writes to this repository.
             return new RestorePlanner(database, ArchiveListing.read(repository, database), Optional.empty())
                     .plan(request);
         }
@@ -280,20 +284,23 @@ public final class RestoreJobs {
                 files.config().name() + " has no " + (operatorsCopy ? "restored" : "unfinished") + " copy now.");
     }
 
-    /** The files of a new generation are hard links to those of the copy, so it must not run meanwhile. */
+    /**
+     * Throws while the restored copy is replacing the cluster's data. The copy must not run during that time, because
+     * the new data directory consists of hard links to its files.
+     */
     private void requireUnusedCopy() throws PostgresException {
         GenerationKey change = cluster.get().change();
         boolean linked = Files.exists(
                 StateEntry.GENERATION_WORK.in(files.config().directories().stateDir()));
         if (change.kind() == GenerationRequest.Kind.RESTORE && (change.isUnderWay() || linked)) {
             throw new PostgresException("the cluster is being replaced:"
-                    + " follow that with 'regentctl restore --replace-cluster', or add --cancel");
+                    + " watch the progress with 'regentctl restore --replace-cluster', or add --cancel");
         }
     }
 
     /**
-     * Stops the operator's copy on this timeline, after running the statements in it, and returns its data directory.
-     * Blocks.
+     * Moves the restored copy to the given timeline, runs the statements in it, and leaves it shut down. Returns its
+     * data directory. Blocks.
      */
     public Path beginGeneration(long timeline, List<String> statements)
             throws PostgresException, IOException, InterruptedException {
@@ -310,8 +317,8 @@ public final class RestoreJobs {
     }
 
     /**
-     * Keeps the copy from ever running again, if it has become this data directory. Its files are then removed in the
-     * background.
+     * Marks the restored copy as unusable if the data directory {@code successor} was made from it. The copy then never
+     * starts again, and its files are removed in the background.
      */
     public void retireCopy(Path successor) throws IOException {
         Path own = copy.data().resolve("global/pg_control");

@@ -13,14 +13,16 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 
 /**
- * How a request is restored, and how far its recovery must get. It does no I/O.
+ * The backup and the timeline with which a restore request is served, and how far the recovery must get. It does no
+ * I/O.
  *
- * @param timeline the last timeline of the history
+ * @param timeline the last timeline that the recovery follows
  * @param lastSegment the start of the last segment that the recovery can reach
- * @param gap what keeps it from reaching the end of the history
- * @param fork where it must stop; see {@link ArchiveIndex.Reach}
- * @param rival a later history that may have begun before the requested time, unless this one has a commit after it
- * @param unarchived why the archive may lack the last commits of the history
+ * @param gap describes missing WAL that keeps the recovery from reaching the end of the timeline
+ * @param fork the WAL position at which the recovery must stop; see {@link ArchiveIndex.Reach}
+ * @param rival a later timeline that may have begun before the requested time. It is ruled out if the recovery finds a
+ *     commit after that time
+ * @param unarchived a warning that says why the archive may lack the last commits
  */
 record RestorePlan(
         RestoreTarget request,

@@ -22,9 +22,10 @@ import org.pgregent.operations.backup.ArchiveIndex.Reach;
 import org.pgregent.operations.backup.BackupCatalog.Backup;
 
 /**
- * Chooses the history and the backup for a request, or says why there is none. It does no I/O.
+ * Chooses the timeline and the backup for a restore request, or says why none fits. A "history" here is a timeline
+ * together with its ancestors, and its "tip" is that timeline. This class does no I/O.
  *
- * @param cluster empty if the cluster is lost, or has another database by now
+ * @param cluster empty if the cluster is lost, or no longer runs the database that was backed up
  */
 record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Cluster> cluster) {
 
@@ -32,13 +33,13 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     private static final Duration CLOCK_TOLERANCE = Duration.ofMinutes(1);
 
     /**
-     * What only the running cluster knows.
+     * Facts that come from the running cluster, because the repository does not record them.
      *
-     * @param first the first timeline of its generation
-     * @param last its highest timeline. A later one belongs to a copy of the cluster
-     * @param flushed a time before which all its commits are archived
-     * @param flushFailure why its latest WAL is not archived
-     * @param gap when it gave up or lost WAL, unless it has a later backup
+     * @param first the timeline on which the cluster's current data began, for example after a restore
+     * @param last the cluster's highest timeline. Any higher timeline belongs to a copy of the cluster
+     * @param flushed all commits before this time are archived
+     * @param flushFailure why the latest WAL is not archived
+     * @param gap when WAL was dropped or lost without being archived; empty if a backup was taken since
      */
     record Cluster(
             Timeline first,
@@ -73,7 +74,8 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
     }
 
     /**
-     * The archive's times tell when a history was replaced only if its files were archived in order and never copied.
+     * Returns a later timeline that may already have replaced {@code tip} at the requested time. This doubt arises if
+     * the archive's files were copied or archived out of order, because their timestamps are then unreliable.
      */
     private Optional<Timeline> rival(RestoreTarget request, Timeline tip) {
         if (request.time().isEmpty() || request.timeline().isPresent()) {
@@ -98,7 +100,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
                 .orElse("");
     }
 
-    /** Refuses beforehand what would fail after the restore, which may take hours. */
+    /**
+     * Refuses a request that the archived WAL cannot satisfy. Otherwise it would fail only after the restore, which may
+     * take hours.
+     */
     private void requireReach(RestoreTarget request, Reach reach, Optional<String> gap, Optional<Instant> flushed)
             throws PostgresException {
         Optional<Instant> time = request.time();
@@ -119,7 +124,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         }
     }
 
-    /** The repository rounds its times down to seconds. */
+    /**
+     * Returns whether WAL archived at {@code archived} may reach {@code time}. One second is added, because the
+     * repository rounds its timestamps down to seconds.
+     */
     private static boolean covers(Instant archived, Instant time) {
         return time.isBefore(archived.plusSeconds(1));
     }
@@ -142,7 +150,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         return tips.iterator().next();
     }
 
-    /** Returns the history of the timeline that began last before this time, and those that archived WAL afterwards. */
+    /**
+     * Returns the last timeline of each history that may have been in use at this time. Of the timelines that had begun
+     * by then, the highest counts, and so does any other that still archived WAL afterwards.
+     */
     private Set<Timeline> currentAt(Instant time) throws PostgresException {
         List<Timeline> begun = ownTimelines().stream()
                 .filter(each -> !begunBy(each).isAfter(time))
@@ -227,7 +238,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
                 + ranges().stream().map(BackupList.Range::describe).collect(Collectors.joining("; "));
     }
 
-    /** Returns a range for each history, or several if it has gaps. The latest comes first. */
+    /**
+     * Returns the time ranges that can be restored, the latest first. Each timeline history has one range, or several
+     * if its WAL has gaps.
+     */
     List<BackupList.Range> ranges() {
         Map<Timeline, Instant> beginnings = new TreeMap<>();
         ownTimelines().forEach(each -> beginnings.putIfAbsent(archive.tipOf(each), begunBy(each)));
@@ -246,7 +260,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         for (List<Backup> backups : byEnd.values()) {
             Backup last = backups.get(backups.size() - 1);
             Reach reach = archive.reach(last, tip);
-            // The times before a history has begun belong to the one from which it has branched off.
+            // The range starts no earlier than this history began. Earlier times belong to its parent's range.
             Instant from = Collections.max(List.of(begun, backups.get(0).restorableFrom()));
             if (!from.isAfter(reach.until())) {
                 ranges.add(new BackupList.Range(
@@ -270,7 +284,7 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
         return writer.isPresent() ? BackupList.Ending.OPEN : BackupList.Ending.CLOSED;
     }
 
-    /** Returns the running cluster if this is its present history. */
+    /** Returns the running cluster if {@code tip} is the latest archived timeline of the cluster's current data. */
     private Optional<Cluster> writerOf(Timeline tip) {
         if (!tip.equals(Collections.max(ownTimelines()))) {
             return Optional.empty();
@@ -284,7 +298,10 @@ record RestorePlanner(BackupCatalog database, ArchiveIndex archive, Optional<Clu
                 .toList();
     }
 
-    /** The files of a repository that was copied may have new times, but its backups keep theirs. */
+    /**
+     * Returns the earliest time at which the timeline is known to have existed. The start times of its backups count
+     * too, because copying a repository may change the timestamps of the WAL files.
+     */
     private Instant begunBy(Timeline timeline) {
         return Stream.concat(Stream.of(archive.begunBy(timeline)), startsOfBackups(timeline))
                 .min(Comparator.naturalOrder())

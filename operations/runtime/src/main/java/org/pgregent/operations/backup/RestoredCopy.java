@@ -18,7 +18,10 @@ import org.pgregent.pg.process.Commands;
 import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 
-/** A backup that is restored and runs in the state directory, beside the cluster. Its methods block. */
+/**
+ * A backup that is restored into the state directory, and runs there as a server separate from the cluster. The methods
+ * block.
+ */
 record RestoredCopy(PgConfigFiles files, Programs programs, String name, int port) {
 
     static final StoredFormat<RestoredContent> FORMAT = new StoredFormat<>(RestoredContent.class, 1);
@@ -36,7 +39,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         try {
             return programsOf(PgVersions.ofDataDirectory(data()));
         } catch (PostgresException noCopyOrUninstalled) {
-            // Any version's pg_ctl stops a server.
+            // Fall back to the current programs: pg_ctl of any version can still stop the server.
             return programs;
         }
     }
@@ -65,7 +68,10 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
                 files.config().authentication().superuser().username());
     }
 
-    /** This file has the {@link RestoredContent}. Without it, the copy is unfinished or is being deleted. */
+    /**
+     * Returns the file that stores the {@link RestoredContent}. If it is missing, the copy is unfinished or is being
+     * deleted.
+     */
     Path contentFile() {
         return directory().resolve("target");
     }
@@ -101,7 +107,10 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         return DiskSpace.lackOfRoom(directory(), bytes);
     }
 
-    /** Leaves a stopped copy. If it does not have what the plan requires, it is removed. */
+    /**
+     * Restores the backup, replays the WAL and stops the copy's server. The copy is removed if that fails, or if the
+     * result is not what the plan requires.
+     */
     void restore(Repository repository, RestorePlan plan, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         discard();
@@ -109,7 +118,7 @@ record RestoredCopy(PgConfigFiles files, Programs programs, String name, int por
         try {
             RestoredContent content =
                     plan.judge(restoreFiles(repository, plan, progress).toRequestedTime());
-            // The next start is without the options of the recovery, which would show in the operator's sessions.
+            // Stop the server, so that it runs without the recovery's options when the operator connects to it.
             server().stop("fast");
             AtomicFiles.write(sourceFile(), repository.settings().id(), AtomicFiles.PRIVATE_FILE);
             FORMAT.write(contentFile(), content);

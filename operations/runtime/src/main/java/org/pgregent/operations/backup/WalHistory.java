@@ -9,7 +9,10 @@ import org.pgregent.core.model.Timeline;
 /** A timeline and its ancestors, oldest first. */
 record WalHistory(Timeline timeline, List<HistoryLine> ancestors) {
 
-    /** Returns the timeline whose file has this segment. The segment of a switch is complete only on the later one. */
+    /**
+     * Returns the timeline from whose WAL file this segment must be read. If the timeline changes within the segment,
+     * only the file of the newer timeline is complete.
+     */
     Timeline timelineOf(long segment, WalSegments segments) {
         return ancestors.stream()
                 .filter(line -> segment < segments.numberOf(line.switchPoint()))
@@ -31,7 +34,10 @@ record WalHistory(Timeline timeline, List<HistoryLine> ancestors) {
                         .toList());
     }
 
-    /** Returns where this history leaves the timeline, or empty if that is no ancestor. */
+    /**
+     * Returns the WAL position at which this history branches off {@code ancestor}, or empty if that timeline is not
+     * one of its ancestors.
+     */
     Optional<Lsn> endOf(Timeline ancestor) {
         return ancestors.stream()
                 .filter(line -> line.timeline().equals(ancestor))

@@ -12,7 +12,10 @@ record WalSegments(long bytes) {
 
     static final WalSegments DEFAULT = new WalSegments(16 << 20);
 
-    /** The repository does not record the size, but each backup has its last position and that position's segment. */
+    /**
+     * Infers the WAL segment size, which the repository does not record. The right size maps each backup's end position
+     * to the name of that backup's last segment.
+     */
     static WalSegments of(List<Backup> backups) {
         Stream<WalSegments> possible = IntStream.rangeClosed(20, 30).mapToObj(bits -> new WalSegments(1L << bits));
         return Stream.concat(Stream.of(DEFAULT), possible)

@@ -33,8 +33,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * What the operations see of the cluster, and their writes to the DCS. Each write fails if its key has changed since it
- * was read. Thread-safe; the methods that use the DCS block for up to retry_timeout.
+ * Lets operations read the cluster's state and write to the DCS. Each write fails if its key has changed since it was
+ * read. Thread-safe; the methods that use the DCS block for up to retry_timeout.
  */
 public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock clock, Runnable waker) {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterAccess.class);
@@ -61,7 +61,10 @@ public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock c
         return board.cluster().orElse(ClusterView.UNKNOWN);
     }
 
-    /** Reads the DCS if it answers. Backups and copies must also work without it. */
+    /**
+     * Reads the cluster's state from the DCS, or returns the last known state if the DCS is unreachable. Taking a
+     * backup and restoring a copy must also work during a DCS outage.
+     */
     public ClusterView bestKnown() {
         ClusterView known = lastKnown();
         try {

@@ -18,7 +18,8 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * Lets any agent accept any request: it finds a repeated one, and passes a new one on to the member that does the work.
+ * Lets any agent accept any request. A repeated request gets the operation that it has already started, and a new
+ * request is forwarded to the member that does the work.
  */
 public final class Dispatcher {
     /** Chooses the member that answers a request. */
@@ -26,7 +27,7 @@ public final class Dispatcher {
         MemberView of(Q request) throws RefusedException;
     }
 
-    /** Admits a request on its member, and starts the operation. */
+    /** Checks that a request is allowed, and starts its operation. It runs on the member that does the work. */
     public interface Starter<Q> {
         OperationStatus start(Q request, Origin origin)
                 throws AdminException, PostgresException, IOException, InterruptedException;
@@ -40,7 +41,7 @@ public final class Dispatcher {
     public interface Checks {
         Draft run(Progress progress) throws AdminException, PostgresException, IOException, InterruptedException;
 
-        /** Returns the checks of a plan that is complete already. */
+        /** Returns checks that do nothing but return {@code draft}, for a plan that needs no further checking. */
         static Checks none(Draft draft) {
             return progress -> draft;
         }
@@ -96,8 +97,8 @@ public final class Dispatcher {
     }
 
     /**
-     * Serves an endpoint that starts an operation. A repetition is found before admission, which it might no longer
-     * pass.
+     * Serves an endpoint that starts an operation. A request with a known ID returns the existing operation. Its
+     * preconditions are not checked again, because they may no longer hold.
      */
     public <Q extends Record> void operate(
             Endpoint<Q, OperationStatus> endpoint, Placement<Q> placement, Starter<Q> starter) {
@@ -106,7 +107,7 @@ public final class Dispatcher {
             boolean isPlaced = call.only().isPresent();
             Optional<OperationStatus> earlier = call.id().flatMap(isPlaced ? registry()::find : directory::earlier);
             if (earlier.isPresent() && !directory.isVisible(earlier.get())) {
-                throw new RefusedException("this ID is already in use: use a new one");
+                throw new RefusedException("this operation ID is already in use: use a new one");
             }
             if (earlier.isPresent()) {
                 return origin.repeating(earlier.get());
@@ -115,7 +116,7 @@ public final class Dispatcher {
         });
     }
 
-    /** Serves the first step of a destructive operation. */
+    /** Serves an endpoint that plans a destructive operation. The caller must then confirm the plan to start it. */
     public <Q extends Record> void plan(
             Endpoint<Q, OperationStatus> endpoint, Placement<Q> placement, Planner<Q> planner) {
         operate(endpoint, placement, (request, origin) -> {
@@ -126,7 +127,7 @@ public final class Dispatcher {
         });
     }
 
-    /** Planning changes nothing, so each of its failures is a refusal. */
+    /** Runs the checks. A failure is reported as a refusal, which tells the caller that nothing was changed. */
     private static Draft draft(Checks checks, Progress progress)
             throws AdminException, PostgresException, IOException, InterruptedException {
         try {
@@ -147,7 +148,8 @@ public final class Dispatcher {
         if (call.only().isPresent()) {
             return plans.confirm(confirmation);
         }
-        // The member that has made the plan may have been lost since the first confirmation.
+        // If this confirmation is a repetition, its operation may already be in the DCS. Look there first, because the
+        // member that made the plan may be down by now.
         Optional<OperationStatus> earlier = directory.inDcs(cluster().read(), confirmation.id());
         if (earlier.isPresent()) {
             return earlier.get();

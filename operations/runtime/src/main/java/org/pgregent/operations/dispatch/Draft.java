@@ -12,14 +12,14 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * A plan as its planner has made it.
+ * The plan of a destructive operation, before {@link Plans} gives it an ID and an expiry time.
  *
  * @param target see {@link Confirmation#target}
  */
 public record Draft(
         OperationKind kind, String target, String summary, List<Loss> losses, List<String> notes, Execution execution) {
     public interface Execution {
-        /** Starts the operation. It must refuse if anything has changed that the plan has told the operator. */
+        /** Starts the operation. It must refuse if the plan that the operator has seen is no longer accurate. */
         OperationStatus start(ClusterView now, Origin confirmation)
                 throws AdminException, PostgresException, IOException, InterruptedException;
     }

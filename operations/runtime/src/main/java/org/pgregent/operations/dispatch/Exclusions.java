@@ -11,11 +11,11 @@ import org.pgregent.admin.model.Problem.Reason;
 
 /** Says which operations cannot run at the same time. It does no I/O. */
 public final class Exclusions {
-    /** These use a node's directories for restored copies. */
+    /** The operations that use the directories in which a node keeps restored copies. */
     public static final Set<OperationKind> OF_COPIES =
             Set.of(OperationKind.DRILL, OperationKind.RESTORE_COPY, OperationKind.DISCARD_COPY);
 
-    /** These restart the servers. */
+    /** The operations that restart the PostgreSQL servers. */
     private static final Set<OperationKind> OF_SERVERS = Set.of(
             OperationKind.UPGRADE,
             OperationKind.UPGRADE_BACK,
@@ -23,13 +23,13 @@ public final class Exclusions {
             OperationKind.ROLLING_RESTART,
             OperationKind.ENABLE_BACKUPS);
 
-    /** In particular, nothing may delay a failover. */
+    /** Several operations of each of these kinds may run at once. A failover, in particular, must never wait. */
     private static final Set<OperationKind> CONCURRENT =
             Set.of(OperationKind.PLAN, OperationKind.PAUSE, OperationKind.FAILOVER, OperationKind.DISCARD_OLD_DATA);
 
     private Exclusions() {}
 
-    /** Refuses an operation if one of the others is running and excludes it. */
+    /** Refuses the {@code wanted} operation if it conflicts with a running operation in {@code others}. */
     public static void requireFree(OperationKind wanted, List<OperationStatus> others) throws AdminException {
         for (OperationStatus other : others) {
             if (other.isRunning() && exclude(wanted, other.kind())) {

@@ -25,7 +25,10 @@ import org.pgregent.core.model.Hold;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.MemberView;
 
-/** Presents the /regent_generation key as an operation. All agents carry that out together. It does no I/O. */
+/**
+ * Presents the restore or upgrade in the /regent_generation key as an operation of the administration API. All agents
+ * carry out such an operation together. This class does no I/O.
+ */
 public record GenerationReport(ClusterView cluster, GenerationKey key, Instant now) {
     public GenerationReport(ClusterView cluster, Instant now) {
         this(cluster, cluster.change(), now);

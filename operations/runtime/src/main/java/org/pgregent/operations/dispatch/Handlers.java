@@ -31,7 +31,10 @@ public final class Handlers {
         return Set.copyOf(handlers.keySet());
     }
 
-    /** Answers a request whose caller has been authorized. It blocks, but long work becomes an operation. */
+    /**
+     * Answers a request whose caller has been authorized. The call blocks, but handlers run long work in the
+     * background, as an operation.
+     */
     public <Q extends Record, R extends Record> R call(Endpoint<Q, R> endpoint, Call<Q> call)
             throws AdminException, InterruptedException {
         Handler<Record, Record> handler = handlers.get(endpoint);
@@ -47,7 +50,10 @@ public final class Handlers {
         }
     }
 
-    /** If an operation fails before it has been admitted, it has changed nothing. */
+    /**
+     * If the endpoint starts an operation, the error is reported as a refusal: the operation has not started, so
+     * nothing was changed.
+     */
     private static AdminException failure(Endpoint<?, ?> endpoint, String message) {
         return endpoint.startsOperation() ? new RefusedException(message) : new FailedException(message);
     }

@@ -40,7 +40,9 @@ final class LocalOperation implements Progress {
     private boolean cancelable = true;
     private Optional<Thread> thread = Optional.empty();
 
-    /** It is dropped at the end, because it may contain secrets. */
+    /**
+     * The request that started the operation. It is cleared when the operation ends, because it may contain secrets.
+     */
     private Optional<Origin> origin = Optional.empty();
 
     private Optional<Problem> stopReason = Optional.empty();
@@ -61,7 +63,7 @@ final class LocalOperation implements Progress {
                 Optional.empty());
     }
 
-    /** Recreates an operation of an earlier agent. */
+    /** Recreates an operation that was saved before the agent restarted. */
     LocalOperation(OperationRegistry.Saved saved) {
         this.status = saved.status();
         otherIds.addAll(saved.otherIds());
@@ -92,7 +94,10 @@ final class LocalOperation implements Progress {
         return status.id().equals(id) || otherIds.contains(id);
     }
 
-    /** Lets a further request share this operation, if it is still running and its own request fits. */
+    /**
+     * Lets a further request share this operation, and returns whether it may. The operation must still be running, and
+     * {@code fits} must accept the request that started it.
+     */
     synchronized boolean join(Origin further, Predicate<Origin> fits) {
         if (stopReason.isPresent() || origin.filter(fits).isEmpty() || otherIds.size() >= JOINED_MAX) {
             return false;
@@ -137,7 +142,10 @@ final class LocalOperation implements Progress {
                 Optional.empty());
     }
 
-    /** Interrupts the work, even after its point of no return. A second interrupt would cut its cleanup short. */
+    /**
+     * Interrupts the work, even after its point of no return. Only the first call has an effect, because a second
+     * interrupt would abort the work's cleanup.
+     */
     synchronized void stop(Problem why) {
         if (stopReason.isEmpty()) {
             stopReason = Optional.of(why);

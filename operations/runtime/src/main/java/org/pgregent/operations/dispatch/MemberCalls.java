@@ -24,17 +24,18 @@ import org.pgregent.host.net.OwnThreads;
 import org.pgregent.host.net.RestRequests;
 
 /**
- * Sends requests of the administration API to the members. This agent's own are answered without the network.
- * Elections, failsafe mode and health checks have their own calls, because of their deadlines. The methods block.
+ * Sends requests of the administration API to the members. A request to this agent itself bypasses the network.
+ * Elections, failsafe mode and health checks do not use this class, because they have their own deadlines. The methods
+ * block.
  */
 public record MemberCalls(NodeName me, Handlers handlers, Transport transport) {
-    /** The limit for an answer that the member has in its memory. */
+    /** The timeout for a request that the member answers from memory. */
     public static final Duration QUICK = Duration.ofSeconds(10);
 
-    /** The limit for an answer that needs the repository or PostgreSQL. */
+    /** The timeout for a request that makes the member query the backup repository or PostgreSQL. */
     public static final Duration SLOW = Duration.ofSeconds(90);
 
-    /** Every request of an operation has its own limit, so the operation as a whole needs none. */
+    /** The wait for an operation is practically unlimited, because each single request has its own timeout. */
     private static final Duration UNLIMITED = Duration.ofDays(30);
 
     /** One member's response, or why there is none. */
@@ -84,7 +85,7 @@ public record MemberCalls(NodeName me, Handlers handlers, Transport transport) {
             } catch (AdminException e) {
                 return new Answer<>(member, Optional.empty(), Optional.of(e.problem()));
             } catch (InterruptedException e) {
-                throw new IllegalStateException("a thread that only this method knows was interrupted", e);
+                throw new IllegalStateException("the thread of a request to a member was unexpectedly interrupted", e);
             }
         });
     }

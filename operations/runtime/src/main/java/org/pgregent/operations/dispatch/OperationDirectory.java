@@ -24,10 +24,16 @@ import org.pgregent.core.model.MemberView;
 /** Lists, finds and cancels the operations of the whole cluster. The methods block. */
 public record OperationDirectory(
         ClusterAccess cluster, MemberCalls members, OperationRegistry registry, ApiSecurity security) {
-    /** A lost machine delays each new operation by this time, until its member key has expired. */
+    /**
+     * The timeout for asking other members about an operation. It is short, because an unreachable member delays each
+     * new operation by this long until its member key expires.
+     */
     private static final Duration SEARCH_TIMEOUT = Duration.ofSeconds(3);
 
-    /** An agent without a password shows only what its callers could have started. */
+    /**
+     * The operations that can be started without a REST API password. An agent that has no password hides all other
+     * kinds.
+     */
     private static final Set<OperationKind> WITHOUT_PASSWORD = Set.of(
             OperationKind.SWITCHOVER, OperationKind.FAILOVER, OperationKind.PAUSE, OperationKind.ROLLING_RESTART);
 
@@ -88,13 +94,16 @@ public record OperationDirectory(
         try {
             member = cluster.member(name);
         } catch (RefusedException e) {
-            // Its agent may be restarting.
+            // Report an unknown member as only temporarily unavailable, because its agent may be restarting.
             throw new RefusedException(Reason.UNAVAILABLE, String.valueOf(e.getMessage()));
         }
         return members.ask(member, Endpoints.OPERATION, wanted, MemberCalls.QUICK);
     }
 
-    /** Returns empty only if the DCS and all members have answered. */
+    /**
+     * Searches the DCS and the other members for the operation. If it is not found and one of them has not answered,
+     * this throws instead of returning empty.
+     */
     private Optional<OperationStatus> search(String id) throws AdminException {
         ClusterView view = cluster.bestKnown();
         if (view.reachable() && inDcs(view, id).isPresent()) {
@@ -127,7 +136,10 @@ public record OperationDirectory(
                 MemberCalls.QUICK);
     }
 
-    /** The write competes with the one that passes the point of no return, so exactly one of them succeeds. */
+    /**
+     * Cancels a restore or an upgrade with a compare-and-set on its DCS key. Passing the point of no return writes the
+     * same key, so only one of the two can succeed.
+     */
     private OperationStatus cancelInDcs(OperationStatus operation) throws AdminException {
         if (operation.phase() == OperationStatus.Phase.CANCELED) {
             return operation;

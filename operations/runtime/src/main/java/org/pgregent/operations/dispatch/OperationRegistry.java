@@ -34,13 +34,20 @@ import org.slf4j.LoggerFactory;
 public final class OperationRegistry implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OperationRegistry.class);
 
-    /** The limit is for each kind, so that frequent work does not displace rare work. */
+    /**
+     * How many ended operations are remembered. The limit is per kind, so that frequent kinds do not displace rare
+     * ones.
+     */
     static final int KEPT_OF_EACH_KIND = 10;
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration DISK_TIMEOUT = Duration.ofSeconds(5);
 
-    /** @param otherIds those of later requests that have found the operation running */
+    /**
+     * An operation as it is stored on disk.
+     *
+     * @param otherIds the IDs of later requests that joined the operation while it was running
+     */
     record Saved(OperationStatus status, List<String> otherIds) {}
 
     record History(Map<String, Saved> operations) {}
@@ -62,14 +69,14 @@ public final class OperationRegistry implements AutoCloseable {
                 operations.add(new LocalOperation(saved));
             }
         } catch (IOException e) {
-            LOG.warn(
-                    "The operations from before this start are unknown, because {} cannot be read: {}",
-                    file,
-                    e.getMessage());
+            LOG.warn("The history of earlier operations is lost, because {} cannot be read: {}", file, e.getMessage());
         }
     }
 
-    /** Starts the work, or returns the operation that has this ID or is running for an equal request. */
+    /**
+     * Starts an operation. If one already has the request's ID, or is running for an equal request, that operation is
+     * returned instead.
+     */
     public OperationStatus start(OperationKind kind, Origin origin, OperationBody body) throws AdminException {
         return start(kind, origin, origin::asksTheSameAs, body);
     }
@@ -119,7 +126,10 @@ public final class OperationRegistry implements AutoCloseable {
         }
     }
 
-    /** A hanging disk must not hold up a failover, or let it begin long after its caller has given up. */
+    /**
+     * Saves the operations, but waits at most {@link #DISK_TIMEOUT}. A hanging disk must not delay a failover, which
+     * might then begin long after its caller has given up.
+     */
     private void saveUnlessDiskHangs() {
         CompletableFuture.runAsync(this::save, OwnThreads.named("operation-record"))
                 .completeOnTimeout(null, DISK_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
@@ -130,7 +140,7 @@ public final class OperationRegistry implements AutoCloseable {
     private void save() {
         fileLock.lock();
         try {
-            // The file may already belong to the next agent.
+            // Do not write after close(): a restarted agent may already be using the file.
             if (closed) {
                 return;
             }
@@ -140,7 +150,7 @@ public final class OperationRegistry implements AutoCloseable {
                     .forEach(saved -> all.put(saved.status().id(), saved));
             FORMAT.write(file, new History(all));
         } catch (IOException e) {
-            LOG.warn("A restarted agent would not know the latest operations: {}", e.toString());
+            LOG.warn("Cannot save the latest operations, so an agent restart would forget them: {}", e.toString());
         } finally {
             fileLock.unlock();
         }
@@ -170,7 +180,7 @@ public final class OperationRegistry implements AutoCloseable {
         return operation.status();
     }
 
-    /** Cancels the running operations of these kinds for the agent's own reason. */
+    /** Cancels the running operations of these kinds on the agent's initiative, even after their point of no return. */
     public void stop(Set<OperationKind> kinds, String why) {
         running(kinds).forEach(operation -> operation.stop(operation.cancellation(why)));
     }
@@ -196,7 +206,10 @@ public final class OperationRegistry implements AutoCloseable {
         return operations.stream().filter(each -> each.hasId(id)).findFirst();
     }
 
-    /** Waits for a write of the file that has begun, unless the disk hangs. */
+    /**
+     * Stops the running operations. If the history file is being written, this first waits up to {@link #DISK_TIMEOUT}
+     * for that write.
+     */
     @Override
     public void close() {
         closed = true;

@@ -40,7 +40,10 @@ public record Origin(Optional<String> id, String action, Record request) {
         return fields;
     }
 
-    /** Returns the operation that already has this request's ID, unless another request has started it. */
+    /**
+     * Returns {@code earlier}, the operation that already has this request's ID, if this request is a repetition.
+     * Throws if the ID was used for a different request.
+     */
     OperationStatus repeating(OperationStatus earlier) throws RefusedException {
         boolean hasJoinedIt = !id.equals(Optional.of(earlier.id()));
         boolean isSameAction = action.equals(earlier.request().get("action"));

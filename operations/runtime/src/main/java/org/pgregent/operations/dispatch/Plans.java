@@ -22,13 +22,16 @@ import org.pgregent.core.model.SystemId;
 import org.pgregent.core.port.PostgresException;
 
 /**
- * The plans that wait for their confirmation. They protect against mistakes, not against an
- * administrator. Plans are only in memory, because they may contain a repository's keys. Thread-safe.
+ * The plans of destructive operations that wait for their confirmation. Confirming guards against mistakes; it is not
+ * access control. Plans are kept only in memory, because they may contain a repository's keys. Thread-safe.
  */
 final class Plans {
     private static final Duration VALIDITY = Duration.ofHours(1);
 
-    /** The data that a plan is about. Even an aborted request for another generation changes it. */
+    /**
+     * Identifies the cluster's data at the time of planning. Any later request for a restore or an upgrade changes this
+     * value and so invalidates the plan, even if that request is aborted.
+     */
     private record Binding(Optional<SystemId> system, long generation, long lastChange) {
         static Binding of(ClusterView cluster) {
             return new Binding(
@@ -44,7 +47,7 @@ final class Plans {
     private final OperationDirectory directory;
     private final Map<String, Pending> pending = new ConcurrentHashMap<>();
 
-    /** The plans whose write to the DCS was not confirmed, and may still arrive. */
+    /** The IDs of the plans whose write to the DCS was not acknowledged, and may still take effect. */
     private final Set<String> uncertain = ConcurrentHashMap.newKeySet();
 
     Plans(ClusterAccess cluster, OperationDirectory directory) {
@@ -52,7 +55,11 @@ final class Plans {
         this.directory = directory;
     }
 
-    /** @param basis the state from before the planner's checks */
+    /**
+     * Turns the draft into a plan that waits for its confirmation.
+     *
+     * @param basis the cluster's state from before the planner's checks
+     */
     Plan offer(ClusterView basis, Draft draft) {
         forgetExpired();
         Binding binding = Binding.of(basis);
@@ -69,7 +76,10 @@ final class Plans {
         return plan;
     }
 
-    /** The lock makes the second of two equal confirmations find the operation of the first. */
+    /**
+     * Starts the confirmed plan's operation. Confirmations of the same plan run one at a time, so a duplicate returns
+     * the operation that the first has started.
+     */
     OperationStatus confirm(Confirmation confirmation)
             throws AdminException, PostgresException, IOException, InterruptedException {
         String id = confirmation.id();
@@ -82,7 +92,8 @@ final class Plans {
                 throw e;
             } catch (RefusedException e) {
                 if (uncertain.contains(id)) {
-                    // A refusal promises that nothing happens, but the earlier write may be the very reason for it.
+                    // A refusal would tell the caller that nothing was changed. But the unacknowledged write of an
+                    // earlier confirmation may have succeeded, and may be what has caused this refusal.
                     throw new OutcomeUnknownException(
                             "an earlier confirmation of this plan may have taken effect: see 'regentctl operations'."
                                     + " This one was refused: " + e.getMessage(),

@@ -12,8 +12,9 @@ import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.host.AtomicFiles;
 
 /**
- * A record in a JSON file whose field "format" has a version. A later agent may add fields within a version, and this
- * one keeps them. A file of another version is neither read nor replaced.
+ * Stores a record in a JSON file, with a format version in the field "format". A newer pgregent may add fields without
+ * changing that version, so unknown fields are preserved on writing. A file with another format version is neither read
+ * nor replaced.
  */
 public record StoredFormat<T extends Record>(Class<T> type, int version) {
     private static final String FORMAT = "format";
@@ -67,7 +68,10 @@ public record StoredFormat<T extends Record>(Class<T> type, int version) {
         return ApiJson.parse(ApiJson.text(value), ObjectNode.class).put(FORMAT, version);
     }
 
-    /** A stored field is unknown if reading the record and writing it again has lost it. */
+    /**
+     * Copies the stored fields that this version does not know into {@code next}. A field is unknown if it is missing
+     * from {@code understood}, which is the stored record parsed and serialized again.
+     */
     private static void keepUnknown(JsonNode stored, JsonNode understood, ObjectNode next) {
         for (Map.Entry<String, JsonNode> field : stored.properties()) {
             if (!understood.has(field.getKey())) {

@@ -78,7 +78,10 @@ record Admission(ClusterView cluster, Settings settings, NodeView node) {
                 "with synchronous_mode_strict, commits would wait for the held standby: add --no-hold");
     }
 
-    /** After the point of no return only the held standby can lead, so it must be able to. */
+    /**
+     * Checks that the cluster can return to the old version. This node, the standby that has kept that version, must be
+     * able to lead, because after the point of no return no other node can.
+     */
     void ofWayBack() throws RefusedException {
         ofAnyChange(Kind.BACK);
         require(key().isHeld(node.name()), node.name() + " no longer has the old version");
@@ -90,7 +93,10 @@ record Admission(ClusterView cluster, Settings settings, NodeView node) {
         require(node.guard().allowsLeading(), node.name() + " has no working guard or watchdog: see its log");
     }
 
-    /** A held standby that joins while there is no primary could be elected without the commits since the upgrade. */
+    /**
+     * Checks that the standby that has kept the old version may now be upgraded too. If it rejoined while there is no
+     * primary, it could be elected although it lacks the commits since the upgrade.
+     */
     void ofFinish() throws RefusedException {
         requireReadableKey();
         require(key().held().isPresent(), "no standby keeps the old version, so there is no upgrade to finish");
@@ -113,7 +119,8 @@ record Admission(ClusterView cluster, Settings settings, NodeView node) {
 
     private void ofAnyChange(Kind kind) throws RefusedException {
         requireReadableKey();
-        // New data that never gets a primary must not prevent the restore or the return that would help.
+        // The previous restore or upgrade may be stuck because no primary starts on its data. A restore or 'upgrade
+        // --back' is allowed in that stage, so that the operator can recover.
         boolean isWayOut = key().isStarting() && kind != Kind.UPGRADE;
         if (key().isUnderWay() && !isWayOut) {
             throw new RefusedException(Reason.BUSY, "the " + key().kind().description() + " is still running");

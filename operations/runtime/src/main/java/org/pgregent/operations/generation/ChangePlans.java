@@ -40,11 +40,14 @@ import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.operations.dispatch.Progress;
 
 /**
- * Plans the three changes of the cluster's data. A confirmation only writes the request to the DCS; the HA loops of all
- * agents then carry it out.
+ * Plans the operations that replace the cluster's data: a restore, an upgrade, and the return to the old version. A
+ * confirmation only writes the request to the DCS; the HA loops of all agents then carry it out.
  */
 record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
-    /** For how long a restore or a return may stop the database. Its data is complete before that. */
+    /**
+     * For how long a restore or a return to the old version may stop the database. The data to switch to is ready
+     * before the stop.
+     */
     private static final Duration PAUSE = Duration.ofSeconds(90);
 
     Dispatcher.Checks ofRestore(ReplaceRequest request, ClusterView view) throws RefusedException {
@@ -52,7 +55,8 @@ record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
         return progress -> {
             Participants participants = Participants.of(view, dispatcher.members());
             participants.requireNoObstacle();
-            // The copy is checked last, so that a client can learn the other obstacles before it restores one.
+            // The restored copy is checked last, so that a client can learn of the other obstacles before it spends
+            // time on restoring a copy.
             RestoredContent content = backups.restores().describeCopy().content();
             List<Loss> losses = new ArrayList<>();
             losses.add(new Loss(
@@ -94,8 +98,8 @@ record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
     }
 
     /**
-     * One number stays unused, because PostgreSQL looks for the latest timeline only up to a missing one. A recovery
-     * from an earlier backup thus stays in its own generation.
+     * Returns the timeline for the restored cluster: the highest known timeline plus two. PostgreSQL's search for the
+     * latest timeline stops at the skipped number, so a recovery from an older backup never follows the new timeline.
      */
     private long nextTimeline() throws AdminException, PostgresException, IOException, InterruptedException {
         long archived = backups.highestTimeline();
@@ -161,7 +165,8 @@ record ChangePlans(Dispatcher dispatcher, PgGenerations node, Backups backups) {
             }
         } catch (InterruptedException canceled) {
             for (MemberCalls.Answer<OperationStatus> check : checks) {
-                // The answers are not needed: a check that has ended cannot be canceled, and any other ends by itself.
+                // Cancel each member's check, and ignore the answers. If canceling fails, the check has already ended
+                // or will end by itself.
                 check.response()
                         .ifPresent(running -> calls.askAll(
                                 List.of(check.member()),

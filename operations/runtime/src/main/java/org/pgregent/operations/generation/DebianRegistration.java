@@ -14,9 +14,9 @@ import java.util.stream.Stream;
 import org.pgregent.host.AtomicFiles;
 
 /**
- * The data_directory lines in /etc/postgresql, by which Debian recognizes the data directories of its clusters. An
- * upgraded data directory keeps its path, so purging the old version's package would delete it. The agent passes the
- * directory to PostgreSQL itself, and needs no such line.
+ * Disables the data_directory lines in /etc/postgresql, by which Debian recognizes the data directories of its
+ * clusters. An upgraded data directory keeps its path, so with such a line, purging the old version's package would
+ * delete the data. The agent needs no such line, because it passes the directory to PostgreSQL itself.
  */
 record DebianRegistration(Path dataDir, int newVersion) {
     private static final Pattern LINE = Pattern.compile("(?im)^[ \\t]*data_directory[ \\t=]*'([^'\\n]+)'");
@@ -71,7 +71,7 @@ record DebianRegistration(Path dataDir, int newVersion) {
         return edited;
     }
 
-    /** A directory that this user cannot read belongs to another user's cluster. */
+    /** Lists a directory. An unreadable one counts as empty, because it belongs to another user's cluster. */
     private static Stream<File> entries(File directory) {
         return Stream.ofNullable(directory.listFiles()).flatMap(Stream::of);
     }

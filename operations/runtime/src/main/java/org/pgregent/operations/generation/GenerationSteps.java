@@ -33,7 +33,7 @@ import org.pgregent.pg.process.Programs;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** Carries out the steps of a change of generation on this node. They block, and run one at a time. */
+/** Carries out this node's steps in a restore or an upgrade of the cluster. The steps block, and run one at a time. */
 public final class GenerationSteps {
     private static final Logger LOG = LoggerFactory.getLogger(GenerationSteps.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(30);
@@ -69,7 +69,7 @@ public final class GenerationSteps {
         return offered;
     }
 
-    /** Returns the new data if this step has completed it. */
+    /** Runs one step. If the step completes the new data directory, it returns a description of that data. */
     Optional<Generation> run(Work work, ClusterView cluster, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         GenerationKey key = cluster.change();
@@ -102,7 +102,7 @@ public final class GenerationSteps {
         if (Upgrade.hasRunSinceTheGate(data)) {
             LOG.warn("PostgreSQL has run since the upgrade on the old data directory,"
                     + " so the new data directory is discarded, and this node will be cloned");
-            // An interrupted removal must not leave something that could be installed.
+            // Delete pg_control first, so that a half-removed directory is never installed as the new data.
             Files.deleteIfExists(data.directory().resolve("global/pg_control"));
             data.remove();
             return;
@@ -130,7 +130,10 @@ public final class GenerationSteps {
         data.remove();
     }
 
-    /** This runs after the point of no return, so a failure must not keep PostgreSQL from starting. */
+    /**
+     * Removes the data directory from Debian's configuration of the old version. A failure is only logged, because this
+     * runs after the point of no return and must not keep PostgreSQL from starting.
+     */
     private void leaveDebiansCluster(Generation next) {
         try {
             new DebianRegistration(files.config().dataDir(), next.version()).remove();

@@ -19,9 +19,9 @@ import org.pgregent.operations.generation.Journal.Verb;
 import org.pgregent.pg.process.GenerationFile;
 
 /**
- * Exchanges the directories of two generations. All renames are first written to a journal, and each can be repeated,
- * so that the next agent completes what a crash has interrupted. The journal then remains as the list of the former
- * data.
+ * Replaces the old data directory with the new one in a restore or an upgrade. All renames are first written to a
+ * journal, and each can be repeated, so that a restarted agent completes what a crash has interrupted. The journal is
+ * kept afterwards, as the record of where the old directories are.
  */
 record Installation(NewData data, Path journals) {
     /**
@@ -42,10 +42,11 @@ record Installation(NewData data, Path journals) {
     void run(long change, boolean withNewData) throws PostgresException, IOException, InterruptedException {
         Path journal = journals.resolve("unfinished");
         Path toMove = withNewData ? data.directory() : data.live();
-        // The previous agent may have died after the last rename, before it recorded the step as done.
+        // Write a journal only if there is still a directory to move. The agent may have crashed after the last rename,
+        // before it recorded the step as done.
         if (Files.notExists(journal) && Files.exists(toMove.resolve("global/pg_control"))) {
-            // A node that was down has not been checked, and a journal that cannot be completed would block it for
-            // good.
+            // Check that the directories can be renamed, because a node that was down during the planning has missed
+            // that check. A journal that cannot be completed would block the node forever.
             if (!withNewData && !data.obstacles().isEmpty()) {
                 throw new PostgresException(
                         String.join("; ", data.obstacles()) + ". Or move the old data directory away yourself");
@@ -68,8 +69,9 @@ record Installation(NewData data, Path journals) {
     }
 
     /**
-     * Copies the node's small regular files. The journal moves the others, because logs can be large, and a private key
-     * may have to remain owned by root.
+     * Carries the files that are not part of the database, such as the configuration, over to the new data directory.
+     * Small regular files are copied. The others are moved by journal steps, because logs can be large, and a private
+     * key may have to remain owned by root.
      */
     private void keepOwnFiles(Path former, List<Step> steps)
             throws PostgresException, IOException, InterruptedException {
@@ -93,8 +95,8 @@ record Installation(NewData data, Path journals) {
     }
 
     /**
-     * The data directory leaves first and arrives last, so that it is never complete with another generation's
-     * tablespace.
+     * Returns the journal's steps. The old data directory is moved away first and the new one is moved in last, so that
+     * PostgreSQL can never start on a mix of old and new tablespaces.
      */
     List<Step> plan(String suffix, boolean withNewData) throws PostgresException, IOException, InterruptedException {
         List<Step> steps = new ArrayList<>();
@@ -139,7 +141,7 @@ record Installation(NewData data, Path journals) {
         }
     }
 
-    /** Returns the directories of former generations that still exist. */
+    /** Returns the old directories that restores and upgrades have set aside, and that still exist. */
     List<Path> formerData() throws IOException {
         Set<Path> found = new LinkedHashSet<>();
         for (Path journal : NewData.list(journals)) {
@@ -150,7 +152,7 @@ record Installation(NewData data, Path journals) {
                         .forEach(found::add);
             }
         }
-        // An operator may have gone back to one of them.
+        // Leave out the directories in use: an operator may have switched back to an old one manually.
         found.remove(data.live());
         for (Path link : NewData.links(data.live())) {
             found.remove(NewData.target(link));

@@ -11,12 +11,15 @@ import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.operations.dispatch.StoredFormat;
 
-/** The renames that exchange the directories of two generations. Each step can be repeated after a crash. */
+/** The renames that replace the old data directories with the new ones. Each step can be repeated after a crash. */
 record Journal(List<Step> steps) {
     static final StoredFormat<Journal> FORMAT = new StoredFormat<>(Journal.class, 2);
 
     enum Verb {
-        /** Renames, unless the target exists. That is then the result of an earlier attempt. */
+        /**
+         * Renames {@code from} to {@code to}. If {@code to} exists, an earlier attempt has done so, and nothing
+         * happens.
+         */
         KEEP,
         MOVE,
         /** Makes the symbolic link {@code from} point to {@code to}. */
@@ -60,7 +63,7 @@ record Journal(List<Step> steps) {
         }
     }
 
-    /** Throws unless every step is understood, so that none is applied. */
+    /** Reads a journal. Throws if any step is not understood, so that such a journal is not applied in part. */
     static Journal read(Path file) throws IOException {
         String text = Files.readString(file);
         try {
@@ -73,7 +76,7 @@ record Journal(List<Step> steps) {
         }
     }
 
-    /** The first format has an array of the verb and the two paths for each step. */
+    /** Parses format version 1, in which each step is a JSON array of the verb and the two paths. */
     private static Journal ofFirstFormat(String text) throws IOException {
         List<Step> steps = new ArrayList<>();
         for (String[] words : ApiJson.parse(text, String[][].class)) {

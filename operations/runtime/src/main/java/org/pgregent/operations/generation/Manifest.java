@@ -57,9 +57,12 @@ record Manifest(Path root, List<Entry> entries) {
         DIRECTORY,
         TABLESPACE,
         FILE,
-        /** A file that pg_upgrade has left unchanged, so the receiver links its own. */
+        /**
+         * A file that pg_upgrade has left unchanged. It is not sent: the receiver hard-links it from its old data
+         * directory.
+         */
         LINK,
-        /** A file with the content of an earlier one. */
+        /** A duplicate of a file earlier in the manifest. The receiver copies that file locally. */
         COPY
     }
 
@@ -70,9 +73,11 @@ record Manifest(Path root, List<Entry> entries) {
         Piece read(int entry, long offset) throws PostgresException, IOException, InterruptedException;
     }
 
-    /** Lists the files of the database, without the node's own. Of the WAL, only the last checkpoint is needed.
+    /**
+     * Lists the files of the database, without node-specific files such as the configuration. Of the WAL segments, only
+     * those with the last checkpoint are listed.
      *
-     * @param shared the files that the receivers have too
+     * @param shared the files that the receivers already have, each with its name in the old data directory
      */
     static Manifest of(Path root, ControlData.Listing control, Map<Identity, String> shared)
             throws IOException, PostgresException {
@@ -96,7 +101,7 @@ record Manifest(Path root, List<Entry> entries) {
         return new Manifest(root, entries);
     }
 
-    /** A standby has only the initial fork of an unlogged relation. */
+    /** Leaves out the data of unlogged relations, because a standby has only their initialization forks. */
     Manifest withoutUnloggedData() {
         Set<String> unlogged = entries.stream()
                 .map(Entry::name)
@@ -117,7 +122,10 @@ record Manifest(Path root, List<Entry> entries) {
 
     private record NameAndSize(Path fileName, long size) {}
 
-    /** After an upgrade, most catalogs are the same in all databases, and clients wait while they are sent. */
+    /**
+     * Marks duplicate files, so that their content is sent only once. This shortens the downtime of an upgrade, after
+     * which most catalog files are the same in all databases.
+     */
     Manifest withoutDuplicates() throws IOException {
         Map<NameAndSize, String> latest = new HashMap<>();
         List<Entry> shorter = new ArrayList<>();
@@ -262,7 +270,10 @@ record Manifest(Path root, List<Entry> entries) {
         private final byte[] block = new byte[BLOCK];
         private long bytes;
 
-        /** Only this file is continued, so that nothing is appended to a hard link into the old data directory. */
+        /**
+         * The name of the file that was created last. Blocks may be appended only to this file, because another could
+         * be a hard link into the old data directory.
+         */
         private String lastCreated = "";
 
         Receiver(NewData data) throws IOException {
@@ -322,7 +333,10 @@ record Manifest(Path root, List<Entry> entries) {
         };
     }
 
-    /** Free space maps and visibility maps are created on demand, so a correct standby may lack them. */
+    /**
+     * Hard-links a file from the old data directory into the new one. A missing free space map or visibility map is
+     * skipped: they are created on demand, so a healthy standby may lack them.
+     */
     private static void link(Entry entry, NewData data) throws IOException {
         Path former = data.live().resolve(entry.formerName());
         boolean isMainFork = !former.getFileName().toString().contains("_");
@@ -338,7 +352,7 @@ record Manifest(Path root, List<Entry> entries) {
         }
     }
 
-    /** Identifies the content of a file, under any of its names. */
+    /** Identifies a file and its content. All hard links to the file have the same identity. */
     record Identity(Object inode, long size, FileTime modified) {
         Identity(BasicFileAttributes file) {
             this(file.fileKey(), file.size(), file.lastModifiedTime());

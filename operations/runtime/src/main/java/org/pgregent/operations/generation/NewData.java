@@ -23,8 +23,8 @@ import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.process.Programs;
 
 /**
- * The next generation's data on this node. Each directory that the server uses, for data, WAL or a tablespace, has its
- * counterpart beside it, so that {@link Installation} needs only renames. The methods block.
+ * The new data that a restore or an upgrade prepares on this node. The data directory, the WAL directory and each
+ * tablespace get a sibling directory for it, so that {@link Installation} needs only renames. The methods block.
  *
  * @param live the data directory, with symbolic links resolved
  */
@@ -38,7 +38,7 @@ record NewData(Path live) {
         if (Files.exists(dataDir)) {
             return new NewData(dataDir.toRealPath());
         }
-        // The directory is missing in the middle of an installation.
+        // The data directory does not exist while Installation is exchanging the old one for the new one.
         return new NewData(Files.isSymbolicLink(dataDir) ? target(dataDir) : dataDir);
     }
 
@@ -73,7 +73,10 @@ record NewData(Path live) {
                 .toList();
     }
 
-    /** Returns a data directory's own part of a tablespace, which other versions may share. */
+    /**
+     * Returns the tablespace's subdirectories for the PostgreSQL version of {@code dataDir}. Other versions may have
+     * subdirectories in the same tablespace.
+     */
     static List<Path> ownPart(Path dataDir, Path tablespace) throws IOException, PostgresException {
         String prefix =
                 Files.exists(dataDir.resolve("PG_VERSION")) ? "PG_" + PgVersions.ofDataDirectory(dataDir) + "_" : "PG_";
@@ -109,7 +112,7 @@ record NewData(Path live) {
         return obstacles;
     }
 
-    /** Creates the empty directory, with the permissions of the present one. */
+    /** Creates the new data directory, empty and with the permissions of the current data directory. */
     void create() throws PostgresException, IOException, InterruptedException {
         List<String> obstacles = obstacles();
         if (!obstacles.isEmpty()) {
@@ -123,8 +126,8 @@ record NewData(Path live) {
     }
 
     /**
-     * Creates a directory of the new data where this node has its counterpart. A tablespace that was dropped since goes
-     * beside the data directory.
+     * Creates a subdirectory of the new data directory. A tablespace or a symlinked pg_wal is placed next to its
+     * current location. A tablespace that this node no longer has is placed next to the data directory.
      */
     void createDirectory(String name, boolean tablespace) throws PostgresException, IOException, InterruptedException {
         Path own = directory().resolve(name);
@@ -146,7 +149,8 @@ record NewData(Path live) {
     Generation complete(long change, Programs programs) throws PostgresException, IOException, InterruptedException {
         Control control = new ControlData(programs, directory()).read(Deadline.in(UNLIMITED));
         if (!control.state().equals("shut down")) {
-            throw new PostgresException("the new data is in the state '" + control.state() + "'");
+            throw new PostgresException(
+                    "the new data directory was not shut down cleanly: it is in the state '" + control.state() + "'");
         }
         Generation generation = Generation.of(change, PgVersions.ofDataDirectory(directory()), control);
         RecoveryFiles.signal(directory(), true);
@@ -167,7 +171,7 @@ record NewData(Path live) {
             if (target(link).toString().endsWith(SUFFIX)) {
                 delete(target(link));
             } else if (isLaterVersion()) {
-                // An interrupted pg_upgrade has its files in the tablespace itself.
+                // An interrupted pg_upgrade leaves the new version's files inside the old tablespace directory.
                 for (Path part : ownPart(directory(), target(link))) {
                     delete(part);
                 }
@@ -177,7 +181,7 @@ record NewData(Path live) {
         delete(directory());
     }
 
-    /** Links are not followed. */
+    /** Deletes a file or a directory tree, without following symbolic links. */
     static void delete(Path path) throws PostgresException, InterruptedException {
         if (!path.toFile().delete() && Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             run("rm", "-rf", "--", path);

@@ -30,7 +30,10 @@ import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.operations.dispatch.Origin;
 import org.pgregent.operations.dispatch.Progress;
 
-/** Plans and carries out the two steps that give up the data from before a restore or an upgrade. */
+/**
+ * Plans and carries out the two operations that give up old data: finishing an upgrade, and deleting the old data
+ * directories that a restore or an upgrade has left.
+ */
 record OldDataPlans(Dispatcher dispatcher, PgGenerations node) {
     private static final Duration JOIN_TIMEOUT = Duration.ofMinutes(10);
     private static final Duration POLL = Duration.ofMillis(500);
@@ -131,7 +134,10 @@ record OldDataPlans(Dispatcher dispatcher, PgGenerations node) {
         return new Completed("No old data directory is left on " + ClusterAccess.names(participants.members()) + ".");
     }
 
-    /** Starts this member's part. The cluster may have lost its primary while the others did theirs. */
+    /**
+     * Starts deleting this member's old data directories. The preconditions are checked again, because the cluster may
+     * have lost its primary while the other members were deleting theirs.
+     */
     OperationStatus removeHere(OldDataRemoval removal, Origin origin)
             throws AdminException, PostgresException, IOException, InterruptedException {
         ClusterView now = cluster().read();

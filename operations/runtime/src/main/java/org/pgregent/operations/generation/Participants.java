@@ -25,7 +25,10 @@ import org.pgregent.operations.dispatch.MemberCalls;
  * @param stopped those whose agents have exited. Their keys remain until their leases expire
  */
 record Participants(Map<MemberView, DataDirectories> running, List<NodeName> stopped) {
-    /** Refuses if a member is silent although it has not said that it stops. Blocks. */
+    /**
+     * Asks all members for their data directories. Refuses if a member does not answer, unless it has reported that it
+     * is down. Blocks.
+     */
     static Participants of(ClusterView cluster, MemberCalls calls) throws AdminException {
         Map<MemberView, DataDirectories> running = new LinkedHashMap<>();
         List<NodeName> stopped = new ArrayList<>();
@@ -39,7 +42,7 @@ record Participants(Map<MemberView, DataDirectories> running, List<NodeName> sto
                 throw new RefusedException(
                         Reason.UNAVAILABLE,
                         answer.problem().orElseThrow().message()
-                                + ": repeat this when it does, or when it has left 'regentctl list'");
+                                + ": repeat this when it answers, or when it has left 'regentctl list'");
             }
         }
         return new Participants(running, stopped);
@@ -64,8 +67,8 @@ record Participants(Map<MemberView, DataDirectories> running, List<NodeName> sto
     }
 
     /**
-     * Refuses if a member has left that should get the new data, or if one has come of which the operator does not
-     * know.
+     * Refuses if the members have changed since the plan was made: a member in {@code inPlace} has left, or a new
+     * member has joined.
      */
     void requireUnchanged(List<NodeName> inPlace, ClusterView now) throws RefusedException {
         List<NodeName> present = now.members().stream().map(MemberView::name).toList();

@@ -53,8 +53,8 @@ import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
 /**
- * Runs the {@link GenerationSteps} on a thread of their own, and records each in the state directory before and after
- * it. Thread-safe.
+ * Runs the {@link GenerationSteps} on a dedicated thread, and records the start and the completion of a step in the
+ * state directory. Thread-safe.
  */
 public final class PgGenerations implements Generations, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(PgGenerations.class);
@@ -104,7 +104,8 @@ public final class PgGenerations implements Generations, AutoCloseable {
 
     @Override
     public GenerationView observe() {
-        // The work is read first, so that the directory shows the effect of a step that is seen to have ended.
+        // Read the step's state before the data directory. If the step is reported as done, the generation read below
+        // then includes its effect.
         Optional<Work> last = work;
         try {
             own = GenerationFile.read(config.dataDir());
@@ -196,7 +197,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
         beforeClone.accept(generation);
     }
 
-    /** Passes on what an HA cycle has seen. Only the HA loop's thread may call this; it does not block. */
+    /**
+     * Receives the observation of each HA cycle, and starts a cleanup or the ANALYZE after an upgrade if one is due.
+     * Only the HA loop's thread may call this; it does not block.
+     */
     public void update(Observation now) {
         if (seen.isEmpty()) {
             removeInterruptedChecks();
@@ -221,17 +225,24 @@ public final class PgGenerations implements Generations, AutoCloseable {
         try {
             operations.start(OperationKind.ANALYZE, Origin.AGENT, progress -> {
                 steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only", "--missing-stats-only");
-                // Autovacuum also needs the cumulative statistics, which no upgrade keeps.
+                // The second run analyzes all tables, because autovacuum needs the cumulative statistics, which an
+                // upgrade does not preserve.
                 steps.upgrade.runClient("vacuumdb", "--all", "--analyze-only");
                 Files.deleteIfExists(marker);
                 return new Completed("The statistics of the upgraded database are complete.");
             });
         } catch (AdminException e) {
-            LOG.warn("Run 'vacuumdb --all --analyze-only', because the agent cannot: {}", e.getMessage());
+            LOG.warn(
+                    "Cannot collect statistics after the upgrade. Run 'vacuumdb --all --analyze-only'"
+                            + " manually. Cause: {}",
+                    e.getMessage());
         }
     }
 
-    /** A killed agent leaves the data directories of its checks, a dump of the schema, and perhaps their servers. */
+    /**
+     * Cleans up after an agent that was killed during an upgrade check. It may have left temporary data directories,
+     * servers that run on them, and a dump of the schema.
+     */
     private void removeInterruptedChecks() {
         WayBack wayBack = new WayBack(steps.upgrade);
         if (Files.notExists(UpgradeCheck.work(steps.upgrade)) && Files.notExists(wayBack.work())) {
@@ -250,7 +261,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
         }
     }
 
-    /** Describes this node's stopped data as the given generation. Blocks. */
+    /** Describes this node's data directory as a generation with this ID. PostgreSQL must be stopped. Blocks. */
     public Generation describeOwnData(long id) throws PostgresException, InterruptedException {
         Optional<String> mismatch = steps.upgrade.programs.versionMismatch(config.dataDir());
         if (mismatch.isPresent()) {
@@ -262,7 +273,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 new ControlData(steps.upgrade.programs, config.dataDir()).read(Deadline.in(Duration.ofSeconds(30))));
     }
 
-    /** Returns what would keep this held standby's version from running as the primary. Blocks. */
+    /**
+     * Returns the reasons why this standby, which has kept the old PostgreSQL version, could not run as the primary.
+     * Blocks.
+     */
     public List<String> obstaclesToTheWayBack(PostgresSettings settings)
             throws PostgresException, IOException, InterruptedException {
         synchronized (trialLock) {
@@ -279,7 +293,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
     Piece read(PieceRef wanted) throws RefusedException, IOException {
         Optional<Manifest> manifest = steps.offered();
         if (manifest.isEmpty() || observe().workFor(wanted.generation()).isEmpty()) {
-            throw new RefusedException(Reason.NOT_FOUND, "it no longer offers the new data");
+            throw new RefusedException(Reason.NOT_FOUND, "this node no longer offers the restored or upgraded data");
         }
         return manifest.get().read(wanted.entry(), wanted.offset());
     }
@@ -300,7 +314,10 @@ public final class PgGenerations implements Generations, AutoCloseable {
                 formerData().stream().map(PgGenerations::describe).toList());
     }
 
-    /** Deletes only directories that are still set aside, and that still contain what the operator was told. */
+    /**
+     * Starts deleting the old directories that the operator has confirmed. Refuses if one of them is no longer set
+     * aside, or no longer matches its description in the plan.
+     */
     OperationStatus startRemoval(List<OldDirectory> confirmed, Origin origin)
             throws AdminException, PostgresException, IOException, InterruptedException {
         if (!directories().old().containsAll(confirmed)) {
@@ -316,7 +333,7 @@ public final class PgGenerations implements Generations, AutoCloseable {
         });
     }
 
-    /** Cancels the running step. The next agent repeats or undoes it. */
+    /** Cancels the running step. The agent repeats or undoes it after its next start. */
     @Override
     public void close() {
         thread.shutdownNow();

@@ -64,12 +64,17 @@ record PgUpgrade(
         Files.writeString(directory.resolve("postgresql.conf"), lines, StandardOpenOption.APPEND);
     }
 
-    /** @param formerOptions further parameters for the former server */
+    /**
+     * Runs pg_upgrade in link mode.
+     *
+     * @param formerOptions further options for the old version's server
+     */
     void convert(Path from, Path to, List<String> formerOptions, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         Path rules = work.resolve("hba");
         AtomicFiles.write(rules, "local all all trust\n", AtomicFiles.PRIVATE_FILE);
-        // A subscription would write with transaction IDs that the new data assigns again.
+        // Logical replication workers are disabled, because a subscription would write to the old server with
+        // transaction IDs that the upgraded server assigns again.
         List<String> options = new ArrayList<>(List.of(
                 "--hba_file=" + rules,
                 "--synchronous_standby_names=",
@@ -108,14 +113,17 @@ record PgUpgrade(
         }
     }
 
-    /** pg_upgrade puts the options between double quotes for one shell, and pg_ctl passes them to another. */
+    /**
+     * Quotes the options twice, because they pass through two shells: pg_upgrade puts them between double quotes for
+     * the first, and pg_ctl passes them to the second.
+     */
     private static String escaped(List<String> options) {
         return BackupSettings.quoted(options).replaceAll("[\"$`\\\\]", "\\\\$0");
     }
 
     /**
-     * The files to which pg_upgrade refers are removed with the new data, so the message quotes them, without their
-     * statements.
+     * Builds an error message from pg_upgrade's output. The report or log to which the output refers is deleted with
+     * the new data directory, so the message includes an excerpt, without SQL statements.
      */
     private static String reason(List<String> output, Path to) throws IOException {
         String text = output.stream()

@@ -8,8 +8,8 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
 
 /**
- * Waits until a standby's replay keeps up. The primary is drained for an upgrade only afterwards, so a long query on
- * a standby delays or aborts the upgrade while clients still work.
+ * Waits until a standby has caught up with WAL replay. An upgrade pauses the primary's clients only after this wait. A
+ * long query that blocks replay therefore delays or aborts the upgrade without causing downtime.
  */
 record ReplayWait(Upgrade upgrade) {
     /** Twice the default of max_standby_streaming_delay, after which PostgreSQL cancels a conflicting query. */
@@ -18,13 +18,13 @@ record ReplayWait(Upgrade upgrade) {
     private static final Duration ACCEPTED_LAG = Duration.ofSeconds(1);
     private static final Duration POLL = Duration.ofMillis(200);
 
-    /** Blocks until the standby replays all WAL that it knows of within a moment. */
+    /** Blocks until the standby's replay lags by no more than {@link #ACCEPTED_LAG}. */
     void run(Consumer<String> progress) throws PostgresException, InterruptedException {
         Deadline deadline = Deadline.in(TIMEOUT);
         while (!catchesUp()) {
             requireUnpaused();
             if (deadline.hasPassed()) {
-                throw new PostgresException("its replay has not caught up within " + TIMEOUT.toSeconds()
+                throw new PostgresException("the standby's WAL replay has not caught up within " + TIMEOUT.toSeconds()
                         + " s: end any long query there, see 'regentctl health', and try again");
             }
             progress.accept("waiting until its replay has caught up");
@@ -34,7 +34,7 @@ record ReplayWait(Upgrade upgrade) {
 
     void requireUnpaused() throws PostgresException, InterruptedException {
         if (upgrade.query("SELECT pg_is_wal_replay_paused()").contains("t")) {
-            throw new PostgresException("its replay is paused: run pg_wal_replay_resume() there");
+            throw new PostgresException("the standby's WAL replay is paused: run pg_wal_replay_resume() there");
         }
     }
 

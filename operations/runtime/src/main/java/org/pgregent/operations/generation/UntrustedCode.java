@@ -37,15 +37,16 @@ final class UntrustedCode {
     private static final Pattern HEADING = Pattern.compile("(?s)-- Name: .*; Type: (FUNCTION|PROCEDURE|DOMAIN); .*");
     private static final Pattern VALUE = Pattern.compile("\t 1: value = \"(\\p{XDigit}+)\"");
 
-    /** Users choose these names, so they are handled in hexadecimal. */
+    /** Lists the database names in hexadecimal, because users choose them and they may contain any character. */
     private static final String DATABASES =
             "SELECT encode(namesend(datname), 'hex') AS value FROM pg_database WHERE datallowconn";
 
     private UntrustedCode() {}
 
     /**
-     * The dump has a heading for each object. A name that imitates a part of one can only make the object count as
-     * untrusted.
+     * Throws if the dump has a function, procedure or domain that no superuser owns. The owner is read from pg_dump's
+     * comment above each object. An object name that imitates such a comment can cause a false alarm, but cannot hide
+     * the object.
      */
     static void requireNoneInDump(Path dump, List<String> superusers) throws PostgresException, IOException {
         try (Stream<String> lines = Files.lines(dump, StandardCharsets.ISO_8859_1)) {
@@ -58,7 +59,10 @@ final class UntrustedCode {
         }
     }
 
-    /** Opens each database of a stopped server in single-user mode. Blocks. */
+    /**
+     * Throws if an ordinary user owns a function or a domain. To find out, it opens each database of the stopped server
+     * in single-user mode. Blocks.
+     */
     static void requireNoneInData(Programs programs, Path data, List<String> options)
             throws PostgresException, InterruptedException {
         List<String> server = new ArrayList<>(List.of(
@@ -77,7 +81,8 @@ final class UntrustedCode {
                 new ArrayDeque<>(List.of(HexFormat.of().formatHex("template1".getBytes(StandardCharsets.US_ASCII))));
         Set<String> known = new HashSet<>(pending);
         while (!pending.isEmpty()) {
-            // Only a database without such code lists the databases, so a missing answer fails too.
+            // The query lists all databases, but only if the current one has no untrusted code. Missing output thus
+            // fails the check instead of passing it.
             List<String> databases = query(server, pending.remove(), DATABASES + " AND NOT EXISTS (" + OWNERS + ")");
             if (databases.isEmpty()) {
                 throw found();
@@ -96,7 +101,8 @@ final class UntrustedCode {
         for (byte each : HexFormat.of().parseHex(database)) {
             octal.append("\\%03o".formatted(each));
         }
-        // Java cannot pass arbitrary bytes. The dot keeps the shell from removing a final newline.
+        // Java cannot pass arbitrary bytes as an argument, so printf builds the database name from octal escapes. The
+        // appended dot keeps the shell from removing a final newline of the name.
         List<String> command = new ArrayList<>(
                 List.of("sh", "-c", "name=$(printf \"$0.\") && exec \"$@\" -- \"${name%.}\"", octal.toString()));
         command.addAll(server);
@@ -108,11 +114,11 @@ final class UntrustedCode {
             }
         });
         if (!result.isSuccess()) {
-            // The output can name databases, and the exception's text goes to the DCS.
+            // The output is only logged, because it can name databases and the exception's text goes to the DCS.
             LoggerFactory.getLogger(UntrustedCode.class)
                     .warn("PostgreSQL has failed in single-user mode: {}", result.outputTail());
-            throw new PostgresException(
-                    "cannot look for the code of ordinary users: read the agent's log, or add --trust-schema");
+            throw new PostgresException("cannot check whether ordinary users own functions or domains:"
+                    + " read the agent's log, or add --trust-schema");
         }
         return values;
     }
@@ -133,7 +139,7 @@ final class UntrustedCode {
         try {
             return run.get();
         } catch (ExecutionException e) {
-            throw new PostgresException("PostgreSQL did not run to its end in single-user mode", e);
+            throw new PostgresException("PostgreSQL did not finish the schema check in single-user mode", e);
         }
     }
 

@@ -31,14 +31,20 @@ import org.slf4j.LoggerFactory;
 
 /** This node's steps in a major upgrade. They block, and run one at a time. */
 public final class Upgrade {
-    /** Its presence in a data directory makes the primary collect the statistics that pg_upgrade does not transfer. */
+    /**
+     * A marker file in the data directory. It makes the primary collect the statistics that pg_upgrade does not
+     * transfer.
+     */
     static final String NEEDS_ANALYZE = "pgregent.analyze";
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
     private static final String FORMER_CONTROL = "pg_control.former";
     private static final String HIDDEN_SLOTS = "pg_replslot.hidden";
 
-    /** pg_control records most of these parameters, and a standby does not start with lower values. */
+    /**
+     * Selects the parameters that are carried over to the new data directory. pg_control records most of them, and a
+     * standby does not start with lower values than the recorded ones.
+     */
     private static final String CARRIED = """
             SELECT name || '=' || setting FROM pg_settings WHERE name IN ('wal_level', 'wal_log_hints', 'track_commit_timestamp', 'max_connections',
               'max_worker_processes', 'max_wal_senders', 'max_prepared_transactions', 'max_locks_per_transaction', 'max_replication_slots',
@@ -81,7 +87,8 @@ public final class Upgrade {
     }
 
     /**
-     * Reads what the new data must have in common with the running server. pg_upgrade itself carries the locale over.
+     * Returns a {@link PgUpgrade} with the settings that the new data directory must share with the running server. The
+     * locale is not among them, because pg_upgrade carries it over itself.
      */
     PgUpgrade tool(int version, StateEntry directory) throws PostgresException, InterruptedException {
         Map<String, String> carried = new TreeMap<>();
@@ -102,8 +109,8 @@ public final class Upgrade {
     }
 
     /**
-     * Returns the logical slots that cannot be carried over: all before version 17, and later those that nobody reads
-     * to the end.
+     * Returns the logical slots that the upgrade would lose. If the old version is below 17, all are lost. Otherwise
+     * only inactive slots are, because no consumer reads their remaining WAL.
      */
     List<String> lostSlots() throws PostgresException, InterruptedException {
         return query("SELECT slot_name FROM pg_replication_slots WHERE slot_type = 'logical' AND NOT"
@@ -152,13 +159,16 @@ public final class Upgrade {
     /** Converts the stopped primary's data, and returns the files that the standbys have too. */
     Map<Manifest.Identity, String> convert(NewData data, GenerationKey key, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
-        PgUpgrade tool = prepared.orElseThrow(() -> new PostgresException("its agent was restarted"));
+        PgUpgrade tool =
+                prepared.orElseThrow(() -> new PostgresException("its agent was restarted during the upgrade"));
         requireCheckpoint(data, key, "shut down");
-        // pg_upgrade starts the former server again, so this is the last moment at which the files equal the standbys'.
+        // List the relation files now, while they still equal those of the standbys. pg_upgrade starts the old server
+        // again, which can change them.
         Map<Manifest.Identity, String> shared = Manifest.relations(data.live());
         GenerationRequest.ToVersion request = key.request().upgrade().orElseThrow();
         hideLostSlots(data, request);
-        // If the upgrade is aborted, the archive and the slots need all WAL that they needed before.
+        // These options make the old server keep all WAL while pg_upgrade runs it. If the upgrade is aborted, the
+        // archive and the slots still need that WAL.
         List<String> options = new ArrayList<>(
                 List.of("--config_file=" + files.conf(), "--archive_command=", "--wal_keep_size=1000TB"));
         if (PgVersions.ofDataDirectory(data.live()) >= 15) {
@@ -214,8 +224,8 @@ public final class Upgrade {
     }
 
     /**
-     * The gate of the upgrade: this node must have stopped at the primary's shutdown checkpoint. A standby that has
-     * missed the last WAL would start and stream without an error, but its data would be corrupt.
+     * Throws unless this node has stopped exactly at the primary's shutdown checkpoint. A standby that has missed the
+     * last WAL would start and stream after the upgrade without an error, but its data would be corrupt.
      */
     void requireCheckpoint(NewData data, GenerationKey key, String state)
             throws PostgresException, InterruptedException {
@@ -225,8 +235,8 @@ public final class Upgrade {
                 .checkpoint()
                 .orElseThrow(() -> new PostgresException("the primary did not shut down cleanly"));
         if (!own.state().equals(state) || !found.equals(expected)) {
-            throw new PostgresException(
-                    "its data is %s at %s, but the primary has stopped at %s".formatted(own.state(), found, expected));
+            throw new PostgresException("its data is %s at checkpoint %s, but the primary has stopped at checkpoint %s"
+                    .formatted(own.state(), found, expected));
         }
     }
 
@@ -248,7 +258,10 @@ public final class Upgrade {
                 .number("Data page checksum version");
     }
 
-    /** Whether somebody has started a held standby, which changes the files that the new data shares. */
+    /**
+     * Returns whether PostgreSQL was started on this standby's old data directory after the conversion. That spoils the
+     * new data directory, because the two share files through hard links.
+     */
     static boolean hasRunSinceTheGate(NewData data) throws IOException {
         Path then = data.directory().resolve(FORMER_CONTROL);
         Path now = data.live().resolve("global/pg_control");
@@ -270,7 +283,8 @@ public final class Upgrade {
             Journal.Verb.MOVE.apply(slot, data.live().resolve("pg_replslot").resolve(slot.getFileName()));
         }
         Files.deleteIfExists(data.live().resolve(HIDDEN_SLOTS));
-        // pg_upgrade leaves a script here that deletes the old data directory, whose path the new one will take.
+        // Remove pg_upgrade's working directory. It contains a script that deletes the old data directory by its path,
+        // and the new data directory will have that same path.
         NewData.delete(StateEntry.UPGRADE.in(files.config().directories().stateDir()));
     }
 

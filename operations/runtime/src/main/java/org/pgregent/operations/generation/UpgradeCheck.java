@@ -33,7 +33,10 @@ import org.pgregent.pg.process.ServerLog;
  */
 final class UpgradeCheck {
 
-    /** The stops, the transfer and the starts take about this long, in addition to pg_upgrade. */
+    /**
+     * The estimated downtime in addition to pg_upgrade: stopping the servers, sending the new files to the standbys,
+     * and starting the servers.
+     */
     private static final Duration OTHER_STEPS = Duration.ofSeconds(4);
 
     private static final String SCHEMA_BYTES = "SELECT sum(pg_total_relation_size(oid))::bigint + 8192 * (SELECT"
@@ -50,7 +53,10 @@ final class UpgradeCheck {
             UNION SELECT 'WAL has been waiting for the archiver for a minute: repair archive_command' FROM pg_ls_archive_statusdir()
               WHERE name LIKE '%.ready' AND modification < now() - interval '1 minute' AND current_setting('archive_mode') <> 'off'""";
 
-    /** pg_dump locks all tables at once, and clients would then fail too. */
+    /**
+     * Selects the max_locks_per_transaction that pg_dump needs, if the current value is lower. pg_dump locks all tables
+     * at once, and a full lock table would make clients' queries fail too.
+     */
     private static final String NEEDED_LOCKS = """
             SELECT needed FROM (SELECT count(*) * 5 / 4 / current_setting('max_connections')::int AS needed FROM pg_class WHERE relkind IN ('r', 'p')) tables
             WHERE needed > current_setting('max_locks_per_transaction')::int""";
@@ -124,7 +130,8 @@ final class UpgradeCheck {
         long limit =
                 Long.parseLong(upgrade.query("SELECT setting FROM pg_settings WHERE name = 'max_slot_wal_keep_size'")
                         .get(0));
-        // The held standby must join before its slot fills a disk or is invalidated.
+        // Limit the WAL that is retained for the standby that keeps the old version, so that its slot neither fills the
+        // disk nor is invalidated: a quarter of the free space, and at most half of max_slot_wal_keep_size.
         holdMegabytes = Math.min(
                 (DiskSpace.of(config.dataDir().resolve(NewData.WAL)).usable() >> 20) / 4,
                 limit < 0 ? 9_999_999 : limit / 2);
@@ -288,7 +295,7 @@ final class UpgradeCheck {
         Deadline deadline = Deadline.in(Duration.ofMinutes(1));
         boolean findsOldTimeline = ArchiveCommand.run(command.get(), next, "00000002.history", "fetched", deadline)
                 .isSuccess();
-        // pgBackRest keeps the versions apart by itself.
+        // pgBackRest is exempt, because it keeps a separate archive for each PostgreSQL version.
         if (findsOldTimeline && !command.get().contains("pgbackrest")) {
             obstacles.add("restore_command would give the new version the old version's timelines,"
                     + " and no standby would start: remove it for now,"
@@ -325,7 +332,10 @@ final class UpgradeCheck {
         server(tool, "new").stop("fast");
     }
 
-    /** pg_upgrade --check does not restore the schema, which is where a real run fails and spends its time. */
+    /**
+     * Runs a real pg_upgrade on a copy of the schema, and estimates the downtime from it. pg_upgrade --check is not
+     * enough: it skips restoring the schema, which is the slowest step and the most likely to fail.
+     */
     private void rehearse(PgUpgrade tool, Path next, Consumer<String> progress)
             throws PostgresException, IOException, InterruptedException {
         progress.accept("Copying the schema");

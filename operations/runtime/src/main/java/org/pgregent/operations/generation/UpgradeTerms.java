@@ -19,14 +19,15 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 
 /**
- * Turns the members' checks into the terms of an upgrade. It does no I/O.
+ * Derives from the members' checks whether an upgrade can run, which members take part, and with which limits. It does
+ * no I/O.
  *
- * @param findings those of the running members, the primary first
+ * @param findings the check results of the running members, the primary first
  */
 record UpgradeTerms(UpgradeRequest request, Map<MemberView, UpgradeFindings> findings) {
     private static final int HOLD_HOURS = 24;
 
-    /** Clients commonly give up after half a minute. */
+    /** The longest downtime that counts as short. Clients commonly time out after about 30 seconds. */
     private static final long SHORT_PAUSE_SECONDS = 20;
 
     void requireNoObstacle() throws RefusedException {
@@ -63,7 +64,10 @@ record UpgradeTerms(UpgradeRequest request, Map<MemberView, UpgradeFindings> fin
         return upgraded().skip(1).toList();
     }
 
-    /** By default a standby is held only if another remains to protect the new version's commits. */
+    /**
+     * Returns the standby that keeps the old version, so that the upgrade can be undone. By default one is chosen only
+     * if another standby remains to replicate the upgraded primary.
+     */
     Optional<NodeName> held() {
         if (request.noHold()) {
             return Optional.empty();

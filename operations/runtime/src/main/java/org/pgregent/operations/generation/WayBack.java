@@ -25,14 +25,17 @@ import org.pgregent.pg.process.PgProcess;
 import org.pgregent.pg.process.PgVersions;
 
 /**
- * Checks that the held standby could become the primary, before {@code upgrade --back} passes its point of no return.
- * The old data directory shares its files with the new one and must not run, so the old version starts an empty one
- * with this node's configuration. The methods block.
+ * Checks that the standby that has kept the old version could become the primary, before {@code upgrade --back} passes
+ * its point of no return. The check starts the old version on an empty data directory, with this node's configuration.
+ * It must not use the old data directory, which shares files with the new one. The methods block.
  */
 record WayBack(Upgrade upgrade) {
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    /** The trial must not be reachable, run an extension's jobs, or write anywhere else. */
+    /**
+     * Options that keep the trial server from accepting TCP connections, running an extension's background jobs, or
+     * writing outside its directory.
+     */
     private static final List<String> ISOLATED = List.of(
             "--listen_addresses=",
             "--unix_socket_group=",
@@ -44,11 +47,14 @@ record WayBack(Upgrade upgrade) {
             "--min_wal_size=80MB",
             "--max_wal_size=1GB");
 
-    /** PostgreSQL resolves these against the data directory. */
+    /** The parameters that name TLS files. PostgreSQL resolves their relative paths against the data directory. */
     private static final List<String> TLS_FILES =
             List.of("ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file");
 
-    /** Notes the library files of the databases' functions, while this standby can still be queried. */
+    /**
+     * Records which shared libraries the databases' functions use, while this standby can still be queried. A return to
+     * the old version checks that they are still installed.
+     */
     void recordLibraries() throws PostgresException, IOException, InterruptedException {
         String libdir =
                 NewData.run(upgrade.programs.find("pg_config"), "--pkglibdir").get(0);
@@ -96,7 +102,7 @@ record WayBack(Upgrade upgrade) {
         }
         List<String> missing =
                 new ArrayList<>(new ParameterCheck(upgrade.files, upgrade.programs).errors(parameters, Long.MAX_VALUE));
-        // The file is missing if an older version of the agent began the hold.
+        // The list of libraries is missing if an older version of pgregent has run the upgrade.
         if (Files.exists(libraries())) {
             Files.readAllLines(libraries()).stream()
                     .filter(file -> Files.notExists(Path.of(file)))
@@ -134,10 +140,11 @@ record WayBack(Upgrade upgrade) {
         if (!draft.hba().isEmpty()) {
             hba = Files.write(work().resolve("hba"), draft.hba());
         } else if (Files.notExists(hba)) {
-            // The agent would take the file of the last start, which has worked.
+            // Use initdb's pg_hba.conf for the trial. The missing file is no obstacle, because in a real start the
+            // agent would fall back to the file of the last successful start.
             hba = data().resolve("pg_hba.conf");
         }
-        // The command line overrides a data_directory in the files, which would name the held data.
+        // Pass data_directory explicitly, because the configuration files may point to the real old data directory.
         List<String> options = new ArrayList<>(List.of(
                 "-D",
                 data().toString(),
@@ -156,7 +163,10 @@ record WayBack(Upgrade upgrade) {
         return options;
     }
 
-    /** For these parameters, {@code postgres -C} reads only the configuration files. */
+    /**
+     * Returns a parameter's value. This leaves the old data directory untouched, because {@code postgres -C} reads only
+     * the configuration files for the parameters that this class asks for.
+     */
     private String setting(String name, Deadline deadline) throws PostgresException, InterruptedException {
         Commands.Result result = run(
                 deadline, "postgres", "-D", held(), "--config_file=" + conf(), "--log_min_messages=fatal", "-C", name);

@@ -20,14 +20,18 @@ public record WorkRecord(String text) {
                 .orElse(Work.unreadable("it names no step"));
     }
 
-    /** Keeps the fields that only a later version knows. */
+    /**
+     * Returns this record updated to {@code next}. Fields that only a later version of pgregent knows are preserved.
+     */
     WorkRecord with(Work next) {
         Map<String, Object> fields = new TreeMap<>(Json.object(text).orElse(Map.of()));
         fields.putAll(new GenerationView(Optional.empty(), Optional.of(next)).fields());
         return new WorkRecord(Json.spaced(fields) + "\n");
     }
 
-    /** Whether this node keeps the old version after an upgrade. Throws if that cannot be told. */
+    /**
+     * Returns whether this node keeps the old PostgreSQL version after an upgrade. Throws if the record is unreadable.
+     */
     public boolean isHeld() throws IOException {
         Work work = work();
         if (work.step() == Step.UNKNOWN) {
@@ -37,7 +41,10 @@ public record WorkRecord(String text) {
         return work.step() == Step.HOLD;
     }
 
-    /** Returns the record with which a held standby undoes the upgrade, like one that was aborted. */
+    /**
+     * Returns this record with its step reset to CONVERT. A standby that has kept the old version then undoes the
+     * upgrade, as if the upgrade had been aborted.
+     */
     public WorkRecord returningToOldVersion() {
         Work held = work();
         return with(new Work(

@@ -33,7 +33,10 @@ final class CertificateChecks {
 
     private CertificateChecks() {}
 
-    /** A witness has no REST API, so the others check the certificate that its DCS server presents. */
+    /**
+     * Reports witnesses whose certificate was not renewed. A witness has no REST API, so the database nodes check the
+     * certificate that its DCS server presents.
+     */
     static List<Finding> witnesses(List<Dcs.Server> servers, ClusterView cluster, Instant now) {
         return servers.stream()
                 .filter(server -> !server.embedded())
@@ -68,7 +71,10 @@ final class CertificateChecks {
         }
     }
 
-    /** An agent whose TLS handshake fails is running. Returns empty if the request has failed for another reason. */
+    /**
+     * Returns a report for a member if the request to it has failed because of a certificate, which shows that its
+     * agent is running. Returns empty for any other failure.
+     */
     static Optional<NodeReport> afterFailedRequest(NodeName member, Throwable failure) {
         if (CertificateDates.isExpiry(failure)) {
             return Optional.of(new NodeReport(

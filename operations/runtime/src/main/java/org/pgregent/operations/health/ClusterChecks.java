@@ -74,7 +74,8 @@ final class ClusterChecks {
         if (down) {
             findings.add(0, Outage.of(survey).cause());
         }
-        // Expired certificates cause most other problems, and defeat their remedies. Only a second primary is worse.
+        // Expired certificates come first, because they cause most other problems and make the usual remedies fail.
+        // Only a second primary is more urgent.
         if (!survey.expired().isEmpty() && survey.serving().size() < 2) {
             findings.add(0, Finding.expiredCertificates(survey.expired()));
         }
@@ -215,7 +216,10 @@ final class ClusterChecks {
         return Optional.of(warning(Check.REPLICATION, problem, remedy).about(name.value()));
     }
 
-    /** Such a node has the only copy of some commits, so the remedy does not offer to discard them. */
+    /**
+     * Reports each node that stays stopped because it has the only copy of some commits. The remedy does not offer to
+     * discard these commits.
+     */
     private List<Finding> keptCommits() {
         return cluster.members().stream()
                 .filter(member -> member.fields().containsKey(MemberView.KEEPS_COMMITS))
@@ -262,7 +266,10 @@ final class ClusterChecks {
                 "Run 'regentctl restart --rolling --pending'"));
     }
 
-    /** The median of the clocks is taken as the correct time, so that all agents name the same node. */
+    /**
+     * Reports the nodes whose clocks are wrong. The median of all clocks is taken as the correct time, so that all
+     * agents blame the same node.
+     */
     private List<Finding> clocks() {
         Map<NodeName, Long> offsets = new TreeMap<>();
         survey.reports().forEach((name, report) -> report.number(NodeReport.CLOCK_OFFSET)
@@ -286,7 +293,10 @@ final class ClusterChecks {
                 "Run 'timedatectl set-ntp true' on every node");
     }
 
-    /** ALTER SYSTEM is not replicated, but a clone copies it, so only differences matter. */
+    /**
+     * Reports ALTER SYSTEM settings that differ between the nodes; ALTER SYSTEM is not replicated. A setting that is
+     * the same everywhere, as after cloning, is not a problem.
+     */
     private Optional<Finding> alterSystem() {
         Map<NodeName, Map<?, ?>> altered = new TreeMap<>();
         survey.reports().forEach((name, report) -> {

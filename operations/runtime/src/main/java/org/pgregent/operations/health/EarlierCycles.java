@@ -11,7 +11,7 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.TaskKind;
 
-/** What the health checks need to know beyond the last HA cycle. Thread-safe. */
+/** Remembers the facts from earlier HA cycles that the health checks need. Thread-safe. */
 final class EarlierCycles {
 
     private final Map<NodeName, MemberView> members = new TreeMap<>();
@@ -33,12 +33,13 @@ final class EarlierCycles {
                 && absent.isEmpty()
                 && !cycle.settings().paused()
                 && cluster.members().stream().allMatch(member -> isHealthy(member, cluster));
-        // A lost member has kept its key for a ttl.
+        // A member key expires one ttl after its node was lost, so an absent member was lost that much earlier.
         long since =
                 cycle.atNanos() - (absent.isEmpty() ? 0 : cycle.settings().ttl().toNanos());
         incompleteSince = complete ? Optional.empty() : incompleteSince.or(() -> Optional.of(since));
         cycle.node().task().ifPresent(task -> {
-            // A successful start keeps the error, because the agent falls back on the previous configuration at once.
+            // A successful start does not clear the error. After a failed start, the agent starts again at once with
+            // the previous configuration, and that success would hide the failure.
             boolean isStart = task.kind() == TaskKind.START_PRIMARY || task.kind() == TaskKind.START_REPLICA;
             boolean isFailedStart = isStart && task.failure().isPresent();
             if (task.kind().restarts() || isFailedStart) {
@@ -64,7 +65,7 @@ final class EarlierCycles {
         return lasting;
     }
 
-    /** Returns the last key of each member, including the absent ones. */
+    /** Returns the last known DCS entry of each member, including the members that are now absent. */
     synchronized Map<NodeName, MemberView> members() {
         return new TreeMap<>(members);
     }

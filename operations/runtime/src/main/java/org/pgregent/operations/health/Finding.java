@@ -36,8 +36,8 @@ public record Finding(Check check, Severity severity, String problem, String rem
     }
 
     /**
-     * The kinds of problems, causes before their effects. Their labels appear in JSON, in metrics and in
-     * docs/health.md.
+     * The kinds of problems, ordered so that causes come before their effects. Their labels appear in JSON, in metrics
+     * and in docs/health.md.
      */
     public enum Check {
         DCS,

@@ -15,10 +15,10 @@ import org.pgregent.operations.health.NodeReport.Fact;
 import org.pgregent.pg.observe.CommitProbe;
 
 /**
- * What happens if the leader's machine is lost now.
+ * Predicts what happens if the leader's machine is lost now.
  *
- * @param successors the standbys of which one takes over
- * @param outcome whether commits are lost or, without successors, the reason for that
+ * @param successors the standbys that could take over
+ * @param outcome says whether commits would be lost or, if there are no successors, why no standby can take over
  * @param finding present if the cluster's layout rules out a failover
  */
 record Forecast(List<NodeName> successors, String outcome, Optional<Finding> finding) {

@@ -16,7 +16,10 @@ record GenerationChecks(Survey survey, GenerationKey key) {
         this(survey, survey.cluster().change());
     }
 
-    /** Returns the outage if a restore or an upgrade has caused it. */
+    /**
+     * Explains why the cluster is down, if the cause is a restore or an upgrade, or a record of one that cannot be
+     * read.
+     */
     Optional<Outage> outage() {
         if (key.stage() == Stage.UNKNOWN) {
             return Optional.of(new Outage(unreadable(), "Until then, no server is started or promoted"));

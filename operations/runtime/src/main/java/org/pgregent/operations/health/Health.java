@@ -39,7 +39,10 @@ public final class Health {
     private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration MEMBER_TIMEOUT = BackgroundCheck.TIMEOUT.plusMillis(500);
 
-    /** After a longer gap between two requests, a problem may have ended and begun again unnoticed. */
+    /**
+     * If two health requests are further apart than this, a problem that both see is not assumed to have lasted the
+     * whole time.
+     */
     private static final Duration UNWATCHED_MAX = Duration.ofMinutes(2);
 
     private static final Pattern FATAL = Pattern.compile("(?s).*\\b((?:FATAL|PANIC): .*?)(?: \\| .*| \\(more in .*)?");
@@ -127,7 +130,7 @@ public final class Health {
             members.put(host, new MemberView(host, Map.of(), Optional.empty(), ""));
             states.put(host, State.COMMITS);
             if (board.cluster().map(ClusterView::reachable).orElse(false)) {
-                // A running agent would have registered.
+                // The DCS is reachable but has no member key for this host, so its agent is not running.
                 silent.add(host);
             }
         });
@@ -135,8 +138,8 @@ public final class Health {
     }
 
     /**
-     * Returns the upstream's host if it is a primary that is not among the known members. This happens after a start
-     * during a DCS outage, or after a rotation has emptied the DCS.
+     * Returns the host from which this standby streams, if that host is a primary but not a known member. This happens
+     * if the agent has started during a DCS outage, or after a rotation of the secrets has emptied the DCS.
      */
     private Optional<NodeName> unknownPrimary(Map<NodeName, MemberView> members, Map<NodeName, State> states) {
         boolean knowsNoPrimary = Set.of(State.STANDBY, State.STOPPED).containsAll(states.values());
@@ -176,7 +179,8 @@ public final class Health {
         Map<NodeName, NodeReport> reports = checks.known(METRICS_AGE_MAX)
                 .map(report -> Map.of(name, report))
                 .orElse(Map.of());
-        // The previous run may be from before a change of roles, so it counts only for a primary that was blocked.
+        // The cached result of the commit probe may be from before a change of roles. It is therefore used only if it
+        // shows a blocked server.
         Map<NodeName, State> states = commits.known(METRICS_AGE_MAX)
                 .map(CommitProbe.Result::state)
                 .filter(state ->
@@ -212,7 +216,10 @@ public final class Health {
         return earlier.incompleteFor(now).or(() -> since.map(first -> Duration.ofNanos(now - first)));
     }
 
-    /** An agent that has started during an outage knows the others only from the /failsafe key. */
+    /**
+     * Returns all known members, including those listed in the /failsafe key. An agent that has started during an
+     * outage knows the other members only from that key.
+     */
     private Map<NodeName, MemberView> members() {
         Map<NodeName, MemberView> members = earlier.members();
         board.cluster().ifPresent(cluster -> cluster.failsafeMap()
@@ -288,8 +295,9 @@ public final class Health {
     }
 
     /**
-     * An agent that has just started knows only the others' API URLs. The other agents refuse to send it their
-     * health reports until it has registered, but their roles are public.
+     * Finds the state of a member that has sent no health report, by querying its PostgreSQL. An agent that has just
+     * started may know only the member's API URL, and gets no health reports until it has registered. It reads the role
+     * from the member's public status instead.
      */
     private Optional<State> stateWithoutReport(MemberView member) {
         if (member.asUpstream().isPresent()) {

@@ -66,7 +66,10 @@ final class HealthReports {
                 Optional.of(name.value()));
     }
 
-    /** Prefers the primary's report, because standbys also receive the WAL of commits that never complete. */
+    /**
+     * Describes for how long the cluster has accepted no writes. The primary's report is preferred, because standbys
+     * also receive the WAL of commits that never complete.
+     */
     private static String withoutWrites(Survey survey) {
         Optional<NodeName> leader = survey.leader();
         if (leader.isPresent() && survey.has(leader.get(), NodeReport.Fact.DISK_FULL)) {

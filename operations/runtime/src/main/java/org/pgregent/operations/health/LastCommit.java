@@ -8,9 +8,9 @@ import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView;
 
 /**
- * Estimates from the HA cycles until when the cluster has accepted writes. A lost primary keeps its leader key for a
- * ttl, so on a standby that key is evidence only for an earlier time, and newly received WAL is evidence for now.
- * Thread-safe.
+ * Estimates from the HA cycles when the cluster last accepted writes. On a standby, newly received WAL shows that the
+ * primary is writing now. The leader key shows only that it was alive one ttl ago, because the key outlasts a lost
+ * primary by that long. Thread-safe.
  */
 public final class LastCommit {
 
@@ -57,7 +57,10 @@ public final class LastCommit {
                 && !leader.name().equals(cycle.node().name());
     }
 
-    /** Returns the time since the last evidence, or since the first cycle. It is empty before that cycle. */
+    /**
+     * Returns the time since the cluster was last seen to accept writes or, if it never was, since the first HA cycle.
+     * The result is empty before the first cycle.
+     */
     public synchronized Optional<Duration> ago(long nowNanos) {
         return previous.isEmpty() ? Optional.empty() : Optional.of(Duration.ofNanos(nowNanos - nanos));
     }

@@ -249,7 +249,8 @@ public final class NodeChecks {
                     report.details().putIfAbsent(NodeReport.DISK_FREE, space.usable());
                     disk(name, directory, space.used(), space.usable()).ifPresent(findings::add);
                 }
-                // On a full WAL volume, PostgreSQL runs until it has used its recycled segments, and then stops.
+                // Only the volume of the data directory counts here. If a separate WAL volume is full, PostgreSQL keeps
+                // writing until it has used its recycled segments, and then stops.
                 if (directory.equals(dataDir) && space.used() > 0 && space.usable() < PAGE_BYTES) {
                     report.facts().add(Fact.DISK_FULL);
                 }
@@ -284,7 +285,8 @@ public final class NodeChecks {
             // A standby's slots are copies that no consumer uses.
             boolean unused = postgres.isPrimary() && !slot.active();
             if (slot.temporary() && slot.name().equals("pgregent_archive")) {
-                // The agent limits this slot, and the check of the archive reports its cause.
+                // The agent itself limits the WAL that this slot retains, and the archive check reports the underlying
+                // problem.
                 continue;
             }
             if (slot.lost()) {

@@ -41,11 +41,11 @@ record NodeReport(
     private static final int FINDINGS_MAX = 100;
 
     enum Fact {
-        /** PostgreSQL is not running, or no guard could stop it. */
+        /** PostgreSQL is not running, or the node has no guard that could stop it when the lease expires. */
         CANNOT_LEAD,
         /** The other nodes and the DCS reject new connections from and to this node. */
         CERTIFICATE_EXPIRED,
-        /** No table can grow. */
+        /** The volume of the data directory is full, so no table can grow. */
         DISK_FULL,
         /** This agent contains a DCS server. */
         HOSTS_DCS_SERVER,

@@ -52,7 +52,10 @@ final class RecoveryChecks {
         };
     }
 
-    /** Returns the only finding of a removed node. Its DCS and its members say nothing about the current cluster. */
+    /**
+     * Returns the finding that this node has been removed. Nothing else is reported there, because the node's view of
+     * the DCS and of the members no longer describes the cluster.
+     */
     static Finding removed(NodeName name, RecoveryNotice notice) {
         return new Finding(
                 Check.RECOVERY,

@@ -99,7 +99,10 @@ record Survey(
         return cluster().isStandbyCluster() && cluster().isLeader(name) && state(name) == State.STANDBY;
     }
 
-    /** An HA cycle notices the loss of the majority some seconds later than the servers' probes. */
+    /**
+     * Returns whether the DCS is usable. For an embedded quorum, the direct probes of its servers count too, because
+     * they reveal a lost majority some seconds before the HA cycle does.
+     */
     boolean hasDcs() {
         return cluster().reachable() && !(isEmbedded() && lacksMajority());
     }
@@ -113,7 +116,10 @@ record Survey(
         return !dcs.isEmpty() && spareDcsServers() + unknown < 0;
     }
 
-    /** A probe needs a new TLS connection, but the server may still serve its open connections. */
+    /**
+     * Returns whether an expired certificate prevents the probe of this DCS server. Its state is then unknown: new TLS
+     * connections fail, but it may still serve the open ones.
+     */
     private boolean cannotBeProbed(Dcs.Server server) {
         if (server.serving()) {
             return false;
@@ -159,7 +165,7 @@ record Survey(
         return lost;
     }
 
-    /** Returns the DCS servers that do not serve, except those in the agents of these members. */
+    /** Returns the DCS servers that are not serving, except those embedded in the agents of the named members. */
     List<HostPort> idleDcsServersBeside(Collection<String> names) {
         List<HostPort> idle = new ArrayList<>(dcs.stream()
                 .filter(server -> !server.serving() && !cannotBeProbed(server))

@@ -39,7 +39,10 @@ public final class ConfigReview {
         return new ConfigProposal(changed, poolerChange(before, after));
     }
 
-    /** Setting pooler.enabled alone does not accept an unsafe PgBouncer. */
+    /**
+     * Returns the pooler section if it has changed. If the pooler was disabled, minimum_version defaults to the oldest
+     * safe PgBouncer, so that merely setting pooler.enabled does not accept a vulnerable version.
+     */
     private static Map<String, Object> poolerChange(DynamicConfig before, DynamicConfig after) {
         Map<String, Object> section = new TreeMap<>(after.section(PoolerSettings.KEY));
         if (section.isEmpty() || section.equals(before.section(PoolerSettings.KEY))) {
@@ -56,8 +59,8 @@ public final class ConfigReview {
     }
 
     /**
-     * A member that cannot check causes only a warning. One that runs Patroni causes none, as patronictl's users
-     * expect.
+     * Returns the result for a member that could not check the change: a warning, but no error. A member that runs
+     * Patroni has no such check, and causes no warning, as with patronictl.
      */
     public static ConfigFindings unchecked(Problem why) {
         return new ConfigFindings(

@@ -146,8 +146,9 @@ public record MaintenanceActions(Dispatcher dispatcher) {
     }
 
     /**
-     * Refuses unless all members accept this agent's requests, and none runs conflicting work. A rolling restart stays
-     * on its agent after its own switchover, so the next leader's registry does not know it.
+     * Throws unless all members accept this agent's requests, and no other member runs a conflicting operation. All
+     * members are asked, because a rolling restart keeps running on the former leader after its switchover, and the new
+     * leader does not know about it.
      */
     public void requireAlone(OperationKind kind) throws AdminException {
         OperationList all = dispatcher.directory().list();

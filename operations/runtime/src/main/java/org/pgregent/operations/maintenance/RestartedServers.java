@@ -62,7 +62,8 @@ public final class RestartedServers implements Nodes {
     private final Map<String, Status> statuses = new HashMap<>();
 
     /**
-     * Refuses a restart that cannot succeed. Any member that disappears later stops it, even one that is not restarted.
+     * Throws if the requested restart cannot succeed. It also records all current members: if any of them disappears
+     * later, the rolling restart stops, even if that member was not to be restarted.
      */
     public RestartedServers(Roster roster, Transport transport, RestartRequest request) throws AdminException {
         ClusterMembers cluster = roster.read();
@@ -112,7 +113,7 @@ public final class RestartedServers implements Nodes {
                 chosen.stream().filter(name -> statusOf(name).pendingRestart()).toList();
         if (!pending.isEmpty()) {
             throw new FailedException("a restart is still pending on " + String.join(", ", pending)
-                    + ". A lower limit, such as max_connections, takes effect on a standby only after it has on the"
+                    + ". If you have lowered a limit such as max_connections, it must first change on the"
                     + " primary: restart the primary without --rolling, then the standbys");
         }
         return result;
@@ -214,8 +215,8 @@ public final class RestartedServers implements Nodes {
         if (!urls.containsKey(node)) {
             throw Nodes.stepFailed(node + " has joined the cluster during the restart");
         }
-        // The member goes on whether or not anybody waits. A cancellation therefore takes effect after this step,
-        // so that no other restart is admitted during it.
+        // The member completes this step even if this thread stops waiting for it. A cancellation therefore takes
+        // effect only after the step, so that no other restart can begin in the meantime.
         CompletableFuture<Transport.Response> response = new CompletableFuture<>();
         OwnThreads.start("restart-step", () -> {
             try {

@@ -51,7 +51,10 @@ public final class Rollout {
         }
     }
 
-    /** Renews one node or switches over. Returns a sentence if nothing is left to do; refuses if it must wait. */
+    /**
+     * Takes the next step: renews one outdated node, or switches over. Returns the final message if nothing is left to
+     * do. Throws a RefusedException if the cluster is not ready for the step yet.
+     */
     private Optional<String> step() throws AdminException, InterruptedException {
         List<Node> nodes = set.nodes();
         List<Node> starting =

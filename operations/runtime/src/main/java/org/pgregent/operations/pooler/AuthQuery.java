@@ -16,8 +16,9 @@ final class AuthQuery {
     private static final SecureRandom RANDOM = new SecureRandom();
 
     /**
-     * PgBouncer never frees the memory for a name that this query returns, so all invented names become one that no
-     * role can have. Everything is qualified, because the owner of the database controls search_path.
+     * The query returns the same name, pg_unknown_role, for every role that does not exist, because PgBouncer never
+     * frees the memory for a returned name. All objects are schema-qualified, because the owner of the database
+     * controls search_path.
      */
     static final String TEXT = """
             SELECT coalesce((SELECT rolname FROM pg_catalog.pg_roles \

@@ -30,7 +30,10 @@ final class DatabasesFile {
 
     private DatabasesFile() {}
 
-    /** An unreadable file counts as outdated. A file that was just modified does not, as it may be incomplete. */
+    /**
+     * Returns true if the file does not point to this primary, or cannot be read. A file that was just modified is not
+     * reported, because someone may still be writing it.
+     */
     static boolean isOutdated(Path file, Upstream primary) {
         try {
             String text = Files.readString(file, StandardCharsets.ISO_8859_1);

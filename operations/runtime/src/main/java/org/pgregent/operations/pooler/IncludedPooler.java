@@ -92,7 +92,7 @@ public final class IncludedPooler implements AutoCloseable {
 
     private boolean needsInstall;
 
-    /** An earlier agent may have written a file and died before the reload. */
+    /** Initially true, because the previous agent may have changed a file and died before reloading PgBouncer. */
     private boolean needsReload = true;
 
     public IncludedPooler(ServerParts server, PgClients clients) {
@@ -113,7 +113,7 @@ public final class IncludedPooler implements AutoCloseable {
         process.adopt();
     }
 
-    /** Sets the program for the next start. */
+    /** Sets the PgBouncer executable to use at its next start. */
     public void use(Optional<Path> pgbouncer) {
         program = pgbouncer;
     }
@@ -189,8 +189,8 @@ public final class IncludedPooler implements AutoCloseable {
     }
 
     /**
-     * PgBouncer itself only warns if one of several addresses is in use, and its clients would then reach another
-     * program.
+     * Throws if the port is in use on any of the addresses. PgBouncer itself only warns if one of several addresses is
+     * in use, and clients that connect there would reach another program.
      */
     private static void requireFree(List<String> addresses, int port) throws PostgresException {
         for (String address : addresses) {
@@ -247,7 +247,7 @@ public final class IncludedPooler implements AutoCloseable {
                 Map.of("host", files.directory().toString()));
     }
 
-    /** Lets {@link PgClients} manage PgBouncer if it is running, and withdraws it otherwise. */
+    /** Registers PgBouncer with {@link PgClients} if it is running, and unregisters it otherwise. */
     private void updateRegistration(PoolerSettings settings) {
         PoolerConfig entry = new PoolerConfig(console(settings), Optional.empty(), Optional.of(files.databases()));
         clients.include(process.isRunning() ? Optional.of(entry) : Optional.empty());
@@ -255,7 +255,8 @@ public final class IncludedPooler implements AutoCloseable {
 
     private Observations observe(PoolerSettings settings, Optional<PoolerPlan> plan) throws IOException {
         boolean holdsClients = plan.flatMap(PoolerPlan::drain).isPresent() && server.isPresent();
-        // Reading the file can fail, and that failure must prevent neither a stop nor a confirmation during a drain.
+        // The startup settings are not read if the pooler is disabled or a drain is in progress. A read error would
+        // otherwise prevent the actions STOP and CONFIRM_ONLY.
         boolean mayReadFile = settings.enabled() && !holdsClients;
         boolean startupOutdated = mayReadFile
                 && process.isRunning()
@@ -293,7 +294,7 @@ public final class IncludedPooler implements AutoCloseable {
         AtomicFiles.createPrivateDirectory(files.directory());
         process.log().truncateIfLarge();
         queryLocalServer(now.postgres());
-        // In a paused cluster, a primary keeps running without the leader key.
+        // If there is no leader, keep the last one: in a paused cluster, the primary runs on without the leader key.
         lastLeader = plan.flatMap(PoolerPlan::leader).or(() -> lastLeader);
         boolean knowsLeader = lastLeader.isPresent();
         Observations seen = beforeQueries.withLeaderAndTls(knowsLeader, knowsLeader && knowsTlsSettings());
@@ -321,7 +322,7 @@ public final class IncludedPooler implements AutoCloseable {
 
     private void checkAndReload(Wanted now, Upstream leader, PoolerAccount.Server primary)
             throws PostgresException, IOException {
-        // If PgBouncer hangs, this check fails. The script then stops PgBouncer, and a later check starts it again.
+        // If PgBouncer hangs, this check fails. keep-pooler.sh then stops PgBouncer, and a later check restarts it.
         try (Connection connection = connections.to(console(now.settings()), true, Deadline.in(TIMEOUT));
                 Statement statement = connection.createStatement()) {
             if (needsReload) {

@@ -170,7 +170,7 @@ final class PgBouncer implements AutoCloseable {
         Optional<Upstream> newLeader = !draining && needsRedirect ? plan.leader() : Optional.empty();
         boolean untested = !draining && plan.leader().isPresent() && !tested.equals(Optional.of(plan));
         if (untested && state.paused() && plan.hasSuccessor() && newLeader.isPresent()) {
-            // After the promotion, this write would wait for the disk behind a checkpoint.
+            // Write the file before the promotion. Afterwards, the write would compete with a checkpoint for the disk.
             needsReload = true;
             writeFile(newLeader.get()).ifPresent(this::warn);
         }
@@ -258,7 +258,8 @@ final class PgBouncer implements AutoCloseable {
     private void pause(PoolerPlan plan, Connection console, Statement statement)
             throws SQLException, InterruptedException {
         Connections.limit(console, Deadline.in(LOGIN_TIMEOUT));
-        // A login may hang, so most of the drain's time is reserved for the running transactions.
+        // Wait for pending logins for only a quarter of the drain timeout. A login may hang, and the running
+        // transactions need the rest of the time.
         awaitLogins(statement, drainTimeout.get().dividedBy(4));
         synchronized (this) {
             if (!isCurrent(Optional.of(plan))) {
@@ -314,7 +315,8 @@ final class PgBouncer implements AutoCloseable {
                 directedTo = newLeader;
                 needsReload = false;
             } else if (state.drainedFor().isPresent()) {
-                // The same server may be back with another version, and PgBouncer would report the old version.
+                // The server may have restarted with another PostgreSQL version. Without new connections, PgBouncer
+                // would keep reporting the old version to its clients.
                 statement.execute("RECONNECT");
             }
         } finally {
@@ -362,7 +364,7 @@ final class PgBouncer implements AutoCloseable {
             if (!isRefusedCommand(e)) {
                 throw e;
             }
-            // Before 1.19, PgBouncer cannot show its state. The messages of those versions no longer change.
+            // Before 1.19, PgBouncer cannot show its state, so match the error text, which is fixed in those releases.
             return String.valueOf(refusal.getMessage()).contains(paused ? "already suspended/paused" : "not paused");
         }
     }
@@ -402,7 +404,10 @@ final class PgBouncer implements AutoCloseable {
         return true;
     }
 
-    /** This wait needs no time limit: a drain expires, and a leader that is not promoted releases the leader key. */
+    /**
+     * Returns whether the leader has yet to be promoted. Waiting for that needs no time limit, because a drain expires,
+     * and a leader that is not promoted releases the leader key.
+     */
     private boolean awaitsPromotion(PoolerPlan plan, String loginFailure) {
         boolean leaderIsReadOnly =
                 config.target().isEmpty() && !plan.members().isEmpty() && loginFailure.endsWith(READ_ONLY);

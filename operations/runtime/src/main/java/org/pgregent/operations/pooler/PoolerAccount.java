@@ -58,7 +58,7 @@ final class PoolerAccount implements AutoCloseable {
     String password() throws PostgresException {
         String secret = PoolerPassword.secret(connections.users())
                 .orElseThrow(() -> new PostgresException(
-                        "postgresql.authentication has no password, from which the pooler's is derived"));
+                        "postgresql.authentication has no password to derive the pooler's password from"));
         if (!secret.equals(derived.getKey())) {
             derived = Map.entry(secret, PoolerPassword.derive(secret));
         }
@@ -79,7 +79,8 @@ final class PoolerAccount implements AutoCloseable {
                 return null;
             }
             statement.execute(LocalSql.WITHOUT_LOGGING + "SET default_transaction_read_only = off");
-            // If somebody else has created a role of this name, that user could change its password.
+            // If pgregent has not installed the role, drop any role of that name and create a new one. Whoever created
+            // the existing role could otherwise change its password.
             String role = installed != null ? "" : """
                     DO $$ BEGIN IF to_regrole('pgregent_pooler') IS NOT NULL THEN DROP OWNED BY pgregent_pooler; END IF; END $$;
                     DROP ROLE IF EXISTS pgregent_pooler; CREATE ROLE pgregent_pooler;
@@ -93,7 +94,7 @@ final class PoolerAccount implements AutoCloseable {
 
     /** Queries the leader the way PgBouncer reaches it. */
     Server query(Upstream leader) throws SQLException, PostgresException {
-        // After a change of the rules, only a new login shows whether they still admit this node.
+        // Reconnect when pg_hba.conf changes, because only a new login shows whether it still admits this node.
         List<Object> wanted = List.of(leader, password(), last.map(Server::digest));
         if (connection.isEmpty() || !wanted.equals(connectedWith)) {
             close();

@@ -13,7 +13,10 @@ import org.pgregent.pg.config.PoolerSettings;
 /** Writes the configuration of the included PgBouncer. Each method returns whether it has changed a file. */
 record PoolerFiles(Path directory) {
 
-    /** The short timeouts make PgBouncer give up a lost machine within the time of a failover. */
+    /**
+     * The fixed part of pgbouncer.ini. Its timeouts are short, so that PgBouncer drops its connections to a lost
+     * machine within the time that a failover takes.
+     */
     private static final String MAIN = """
             ; Written by pgregent. To change it, run: regentctl edit-config -s pooler.parameters.NAME=VALUE
             %include databases.ini
@@ -47,7 +50,10 @@ record PoolerFiles(Path directory) {
 
     private static final String STARTUP_FILE = "listen.ini";
 
-    /** Without the timeouts, the sessions of a lost machine's pooler would keep their locks for many minutes. */
+    /**
+     * The template of databases.ini. The TCP timeouts make PostgreSQL close the pooler's sessions if the pooler's
+     * machine is lost. These sessions would otherwise keep their locks for many minutes.
+     */
     private static final String DATABASES = """
             [databases]
             pgregent_auth = dbname='%s' pool_size=2 min_pool_size=1
@@ -76,7 +82,7 @@ record PoolerFiles(Path directory) {
                 && Files.readString(directory.resolve(STARTUP_FILE)).equals(startup(addresses, port));
     }
 
-    /** PgBouncer must not be running. */
+    /** Writes the settings that PgBouncer reads only at startup. Call this only while PgBouncer is stopped. */
     boolean writeStartup(List<String> addresses, int port) throws IOException {
         return write(STARTUP_FILE, startup(addresses, port));
     }
@@ -86,7 +92,8 @@ record PoolerFiles(Path directory) {
     }
 
     /**
-     * The aliases have pools of their own, so that neither clients nor a flood of logins can delay the script's probe.
+     * Writes databases.ini, pointing to the leader. The aliases pgregent_auth and pgregent_probe have their own pools,
+     * so that neither clients nor a flood of logins can delay the probe of keep-pooler.sh.
      */
     boolean writeDatabases(Upstream leader, String database) throws IOException {
         String entries = DATABASES.formatted(database.replace("'", "''"));
@@ -115,7 +122,7 @@ record PoolerFiles(Path directory) {
         return write("users.txt", "\"%s\" \"%s\"\n".formatted(PoolerAccount.ROLE, password));
     }
 
-    /** As in PostgreSQL, it is the rules that decide whether a client must use TLS. */
+    /** Writes tls.ini. It never requires TLS: as in PostgreSQL, the HBA rules decide which clients must use it. */
     boolean writeTls(Tls tls) throws IOException {
         if (!tls.on()) {
             return write("tls.ini", "client_tls_sslmode = disable\n");
@@ -140,7 +147,10 @@ record PoolerFiles(Path directory) {
         return write("pgbouncer.ini", text.toString());
     }
 
-    /** The comment changes when a certificate is renewed, which causes a reload. */
+    /**
+     * Returns a setting that names a file, preceded by a comment with that file's modification time. A renewed
+     * certificate thus changes the configuration text, which triggers a reload.
+     */
     private static String file(String setting, Path file) {
         return "; modified at " + file.toFile().lastModified() + "\n" + setting + " = " + file.toAbsolutePath() + "\n";
     }

@@ -120,7 +120,10 @@ final class PoolerProcess {
         script = ProcFs.stat(builder.start().pid());
     }
 
-    /** Tells the script that all is well, and what to expect if it has to ask the primary itself. */
+    /**
+     * Tells keep-pooler.sh to keep PgBouncer running. It also records the primary's role and the digest of its
+     * pg_hba.conf, with which the script compares if it has to query the primary itself.
+     */
     void confirm(Duration limit, PoolerAccount.Server server) throws IOException {
         // The file is overwritten in place, which also works on a full disk.
         Files.writeString(
@@ -136,7 +139,7 @@ final class PoolerProcess {
                 StandardOpenOption.WRITE);
     }
 
-    /** Disconnects all clients. */
+    /** Stops the script and its PgBouncer, which disconnects all clients. */
     void stop() throws InterruptedException {
         Deadline deadline = Deadline.in(Duration.ofSeconds(3));
         script.filter(ProcFs::isAlive)

@@ -16,8 +16,9 @@ import java.util.stream.Collectors;
 record PoolerRules(String text, List<Integer> refused) {
 
     /**
-     * The socket is in a private directory. The aliases of the agent's database would bypass the rules for that
-     * database.
+     * The agent's own rules, which come first. "trust" is safe for the Unix socket, which is in a private directory.
+     * Network clients may not use the aliases pgregent_auth and pgregent_probe, because they could thus bypass the
+     * rules for the real database.
      */
     private static final String OWN = """
             local pgregent_probe pgregent_pooler trust
@@ -32,15 +33,21 @@ record PoolerRules(String text, List<Integer> refused) {
     /** The pooler needs the password even for "trust", because it logs in to PostgreSQL from another address. */
     private static final Set<String> BY_PASSWORD = Set.of(SCRAM, "md5", "password", "trust");
 
-    /** Other names are patterns or groups, depend on the encoding, or do not fit on a line. */
+    /**
+     * Matches the user names that can be copied to PgBouncer's rules: printable ASCII, and neither a regular expression
+     * (/) nor a group (+).
+     */
     private static final Pattern USER = Pattern.compile("(?![/+])[ -~]{1,63}");
 
-    /** PgBouncer lacks these two keywords. */
+    /**
+     * Matches the database names that can be copied to PgBouncer's rules. PgBouncer does not know the keywords samerole
+     * and samegroup.
+     */
     private static final Pattern DATABASE = Pattern.compile("(?!samerole$|samegroup$|/)[ -~]{1,63}");
 
     /**
-     * Stands for roles that cannot be named. If their line does not admit them, credentials() in pooler.sql refuses
-     * them.
+     * A placeholder for roles whose names cannot be written in PgBouncer's rules. If their pg_hba.conf line does not
+     * admit these roles, credentials() in pooler.sql refuses them instead.
      */
     private static final String UNNAMEABLE_ROLES = "+";
 
@@ -70,7 +77,8 @@ record PoolerRules(String text, List<Integer> refused) {
             if (!exact || !knowsMethod) {
                 refused.add(rule.line());
             }
-            // The clients that this line no longer matches must not get a weaker method from a later one.
+            // If a SCRAM line cannot be translated exactly, some of its clients fall through to later lines. Those
+            // lines must then require SCRAM too.
             needsScram |= !exact && rule.method().equals(SCRAM);
             String method = admits ? passwordMethod(rule, needsScram) : "reject";
             String inDatabases = field(databases, DATABASE, Set.of("all", "sameuser"), admits);

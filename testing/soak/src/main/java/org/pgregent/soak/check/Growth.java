@@ -8,7 +8,7 @@ import java.util.LongSummaryStatistics;
 import java.util.Map;
 import java.util.stream.Collectors;
 
-/** Checks that what an agent uses does not keep growing. */
+/** Detects leaks: an agent's use of memory, threads, file descriptors and disk must not keep growing. */
 public final class Growth {
 
     public enum Resource {
@@ -20,10 +20,12 @@ public final class Growth {
 
         public final String title;
 
-        /** Caches, pools and features that are used for the first time explain this much growth. */
+        /**
+         * The growth that is accepted as normal, because caches and pools fill up and features are loaded on demand.
+         */
         private final long tolerance;
 
-        /** Faults restart the agents often, so a fast leak must show without a long series. */
+        /** The highest allowed value. It catches a fast leak even if the agent restarts too often to show a trend. */
         private final long limit;
 
         Resource(String title, long tolerance, long limit) {
@@ -37,7 +39,10 @@ public final class Growth {
 
     private final Map<Series, List<Long>> samples = new LinkedHashMap<>();
 
-    /** Adds a measurement from a quiet moment. The owner names one process or one directory. */
+    /**
+     * Records a measurement taken between steps, and throws if it indicates a leak. {@code owner} identifies the
+     * measured process or directory.
+     */
     public synchronized void check(Resource resource, String owner, long value) {
         List<Long> series = samples.computeIfAbsent(new Series(resource, owner), any -> new ArrayList<>());
         series.add(value);
@@ -46,7 +51,10 @@ public final class Growth {
         }
     }
 
-    /** Compares the lowest values of the three thirds, so that neither a peak nor a single rise counts. */
+    /**
+     * Splits the series into three parts, and checks whether the minimum rises clearly from each part to the next. A
+     * short peak or a single rise therefore does not count as growth.
+     */
     private static boolean keepsGrowing(List<Long> series, long tolerance) {
         int third = series.size() / 3;
         if (third < 2) {

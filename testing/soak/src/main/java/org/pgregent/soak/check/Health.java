@@ -9,8 +9,8 @@ public record Health(State state, String summary, List<Problem> problems) {
     private static final Pattern COMMAND = Pattern.compile("'(?:sudo )?((?:regent|regentctl|systemctl) [^']+)'");
 
     /**
-     * These would give up data, a guarantee or a machine. No fault of a soak is permanent, so none of them may be
-     * necessary.
+     * Matches advised commands that the soak never runs, because they give up data, a guarantee or a machine. All
+     * injected faults are temporary, so the cluster must recover without these commands.
      */
     private static final Pattern DESTRUCTIVE =
             Pattern.compile("failover|recover|remove|invite|disable|edit-config|--finish");
@@ -38,7 +38,7 @@ public record Health(State state, String summary, List<Problem> problems) {
         return problems.stream().anyMatch(Problem::isHeldStandby);
     }
 
-    /** Whether nothing is wrong but what the operator has chosen. */
+    /** Whether the cluster is OK, or is degraded only because an upgrade keeps a standby on the old version. */
     public boolean isHealthy() {
         return state == State.OK
                 || (state == State.DEGRADED && holdsAStandby() && troubles().isEmpty());
@@ -50,7 +50,7 @@ public record Health(State state, String summary, List<Problem> problems) {
                 .toList();
     }
 
-    /** Returns the commands that the remedies name. */
+    /** Returns the commands that the report recommends, except for destructive ones. */
     public List<String> advisedCommands() {
         return troubles().stream()
                 .flatMap(problem -> COMMAND.matcher(problem.remedy()).results())

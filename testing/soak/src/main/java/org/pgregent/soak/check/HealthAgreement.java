@@ -8,16 +8,16 @@ import java.util.NavigableSet;
 import java.util.Set;
 import java.util.TreeSet;
 
-/** Checks the first word of each health report against what the clients saw at that time. */
+/** Checks the state in each health report, such as OK or DOWN, against whether clients could commit at that time. */
 public final class HealthAgreement {
 
     /** An agent may take this long to notice a change. */
     private static final Duration DELAY = Duration.ofSeconds(15);
 
-    /** Commits with no longer pause than this count as uninterrupted. */
+    /** The longest gap between two commits that still counts as uninterrupted service. */
     private static final Duration PAUSE_MAX = Duration.ofSeconds(1);
 
-    /** @param request from the question to the answer */
+    /** A node's health report. {@code request} is the period from sending the request to receiving the response. */
     public record Report(String node, Period request, Health health) {
 
         @Override
@@ -31,7 +31,7 @@ public final class HealthAgreement {
     /**
      * Returns a sentence for each report that was wrong.
      *
-     * @param splits when some nodes could not see others, and were therefore right to know of no primary
+     * @param splits the periods of network partitions, during which a node may correctly report no primary
      */
     public static List<String> falsehoods(List<Report> reports, List<Commit> commits, List<Period> splits) {
         NavigableSet<Instant> times = new TreeSet<>();

@@ -8,7 +8,7 @@ import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
-/** A line of commits. A restore begins a new one, which inherits the earlier commits of another. */
+/** A sequence of commits. A restore starts a new history, which inherits the commits up to the restore target. */
 public final class History {
 
     /**

@@ -14,7 +14,7 @@ public final class Ledger {
     private final List<Commit> commits = new ArrayList<>();
     private final List<History> histories = new ArrayList<>(List.of(new History(Optional.empty())));
 
-    /** When each insert without an acknowledgement was sent. It may have been committed, in any history. */
+    /** The send time of each unacknowledged insert, by row number. Such a row may or may not exist in the database. */
     private final Map<Integer, Instant> inDoubt = new HashMap<>();
 
     private int lastRow;
@@ -52,10 +52,10 @@ public final class Ledger {
     }
 
     /**
-     * Records that the operator has put the cluster back to an earlier point. This is the only excuse for a lost row.
+     * Records that the operator has returned the cluster to an earlier point. Only then may acknowledged rows be lost.
      *
-     * @param onNewData recognizes the commits that were made since. No clock can tell when the data was exchanged, so
-     *     the caller may set a marker in the old data beforehand, which the new data lacks
+     * @param onNewData selects the commits made on the restored data. The exact time of the switch is unknown, so the
+     *     caller may write a marker into the old data beforehand, and select the commits that did not see it
      */
     public synchronized void branch(History.Cut origin, Predicate<Commit> onNewData) {
         History next = new History(Optional.of(origin));
@@ -64,7 +64,10 @@ public final class Ledger {
         histories.add(next);
     }
 
-    /** Throws unless the rows are those of that point. The subject names the database in the message. */
+    /**
+     * Throws if {@code rows} lacks a row that must exist at {@code point}, or has one that must not. {@code subject}
+     * names the database in the error message.
+     */
     public synchronized void check(String subject, BitSet rows, History.Cut point) {
         List<Commit> lost = point.required().stream()
                 .filter(commit -> !rows.get(commit.row()))

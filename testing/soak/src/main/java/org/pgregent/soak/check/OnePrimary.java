@@ -10,10 +10,11 @@ public final class OnePrimary {
     private OnePrimary() {}
 
     /**
-     * PostgreSQL cannot become a standby without a restart, so a server was a primary from its first acknowledgement
-     * until its last acknowledged insert was sent.
+     * Throws if two servers were primaries at the same time. A server counts as a primary from its first
+     * acknowledgement until its last acknowledged insert was sent, because it cannot become a standby without a
+     * restart.
      *
-     * @param thaws the moments after a frozen machine has resumed, for which docs/safety.md makes an exception
+     * @param thaws the periods just after a frozen machine resumed; they are ignored, as docs/safety.md allows
      */
     public static void check(List<Commit> commits, List<Period> thaws) {
         Map<Commit.Server, Period> terms = new LinkedHashMap<>();

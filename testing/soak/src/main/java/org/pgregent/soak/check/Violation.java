@@ -1,6 +1,6 @@
 package org.pgregent.soak.check;
 
-/** The cluster has broken a promise. */
+/** Thrown when a check finds that the cluster has violated one of its guarantees. */
 public final class Violation extends RuntimeException {
     private static final long serialVersionUID = 1;
 

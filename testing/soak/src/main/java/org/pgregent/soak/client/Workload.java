@@ -39,13 +39,13 @@ public final class Workload implements AutoCloseable {
     /** The name of the application's user and database. */
     public static final String NAME = "app";
 
-    /** Prints what {@link #parseRows} reads. */
+    /** Selects all row IDs as one space-separated string, for {@link #parseRows}. */
     public static final String ROWS = "SELECT string_agg(id::text, chr(32)) FROM ledger";
 
     private static final String AS_PROBE = "&options="
             + URLEncoder.encode("-c synchronous_commit=local -c search_path=probe,public", StandardCharsets.UTF_8);
 
-    /** A check must not fail merely because the machine is busy. The last value of a parameter counts. */
+    /** Long timeouts, so that a check does not fail on a busy machine. They override earlier values in the URL. */
     private static final String PATIENTLY = "&connectTimeout=120&socketTimeout=120&sslResponseTimeout=120000";
 
     private static final Duration COMMIT_TIMEOUT = Duration.ofMinutes(3);
@@ -58,7 +58,7 @@ public final class Workload implements AutoCloseable {
     private final Consumer<String> log;
     private final Path caFile;
 
-    /** @param caFile the file that the URLs call ca.crt */
+    /** @param caFile the file with the trusted CAs, which replaces "ca.crt" in the connection URLs */
     public Workload(Path caFile, Consumer<String> log) {
         this.caFile = caFile;
         this.log = log;
@@ -91,7 +91,7 @@ public final class Workload implements AutoCloseable {
                 .formatted(address, port, NAME);
     }
 
-    /** Replaces the file with the CAs, as the operator does while the application runs. */
+    /** Replaces the clients' CA file, as an operator would while the application runs. */
     public void trust(String certificates) throws IOException {
         Path draft = Files.writeString(caFile.resolveSibling("ca.new"), certificates);
         Files.move(draft, caFile, StandardCopyOption.ATOMIC_MOVE);
@@ -103,8 +103,8 @@ public final class Workload implements AutoCloseable {
     }
 
     /**
-     * Starts a client with the node's name, and a probe. The probe's commits wait for no standby, so they may be lost,
-     * but they reveal a former primary that is cut off and still running.
+     * Starts two clients that write directly to the node: a normal one, and a "probe" whose commits wait for no
+     * standby. The probe's commits may be lost, but they reveal a former primary that is cut off and still running.
      */
     public void startWritersOf(String node, String address) {
         String url = url(address, 5432);
@@ -116,7 +116,7 @@ public final class Workload implements AutoCloseable {
     public void checkOnePrimary(List<Period> thaws) {
         List<Commit> all = new ArrayList<>(probes.commits());
         if (all.isEmpty()) {
-            throw new IllegalStateException("no probe has ever committed");
+            throw new IllegalStateException("cannot check for two primaries: no probe client has committed a row");
         }
         all.addAll(ledger.commits());
         all.sort(Comparator.comparing(Commit::acknowledged));
@@ -159,8 +159,8 @@ public final class Workload implements AutoCloseable {
     }
 
     /**
-     * Marks the present data, and returns a test for the commits that are made after it was replaced with an earlier
-     * copy.
+     * Writes a new marker into the database before a restore. The returned predicate selects later commits that did not
+     * see this marker, and so were made on the restored data.
      */
     public Predicate<Commit> markData() throws SQLException, InterruptedException {
         int marker = lastMarker.incrementAndGet();

@@ -16,7 +16,7 @@ import java.util.function.Consumer;
 import org.pgregent.soak.check.Commit;
 import org.pgregent.soak.check.Ledger;
 
-/** Inserts rows on its own thread, connects again after every error, and records what it finds at its URL. */
+/** A client that inserts rows on its own thread, reconnects after every error, and records the server's role. */
 public final class Writer {
 
     public static final Duration INSERT_INTERVAL = Duration.ofMillis(100);
@@ -94,7 +94,7 @@ public final class Writer {
                 Thread.sleep(INSERT_INTERVAL.toMillis());
             }
         } catch (SQLException e) {
-            // The server was lost after its last answer, not when this client's timeout expired.
+            // Date the outage from the server's last answer, because a timeout reports it late.
             lastAnswer.ifPresent(time -> roles.put(time.plusNanos(1), Role.UNAVAILABLE));
             String error = String.valueOf(e.getMessage());
             if (lastAnswer.isPresent() || !error.equals(lastError)) {

@@ -17,7 +17,8 @@ public final class Choices {
     }
 
     /**
-     * Both limits are included. Scaling a fraction keeps the choice similar if a repetition has slightly other limits.
+     * Returns a random number between the limits, inclusive. It scales a random fraction, so that a rerun with the same
+     * seed and slightly different limits gets a similar number.
      */
     public int between(int least, int most) {
         return least + (int) (random.nextDouble() * (most - least + 1));

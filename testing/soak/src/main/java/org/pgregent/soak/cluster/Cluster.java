@@ -23,7 +23,10 @@ public final class Cluster {
     /** The answer to "type the cluster's name". */
     public static final String TYPED_NAME = "main\n";
 
-    /** The client that uses the printed URL for Java. Each machine has another one, which has that machine's name. */
+    /**
+     * The name of the client that uses the JDBC URL printed by {@code regent init}. The clients that connect to a
+     * single machine are named after that machine.
+     */
     public static final String APPLICATION = "application";
 
     public static final String POOLER_CLIENT = "pooler";
@@ -42,7 +45,7 @@ public final class Cluster {
         this.health = new HealthWatch(site);
     }
 
-    /** Follows docs/getting-started.md and docs/backup.md. */
+    /** Creates the cluster with the steps in docs/getting-started.md and docs/backup.md. */
     public void create() throws IOException, InterruptedException {
         for (Machine machine : site.machines()) {
             machine.install();
@@ -90,7 +93,9 @@ public final class Cluster {
         }
     }
 
-    /** Presses Ctrl-C in every terminal, where a command may still be waiting for one that has failed. */
+    /**
+     * Interrupts the operator's commands on all machines. After one command fails, others may still be waiting for it.
+     */
     public void cancelCommands() throws IOException, InterruptedException {
         for (Machine machine : running()) {
             if (machine.signalCommands("INT")) {
@@ -99,7 +104,7 @@ public final class Cluster {
         }
     }
 
-    /** Copies a file with CAs to the clients. It gets a new name, because a driver may cache it. */
+    /** Replaces the clients' CA file with a file from the given machine. */
     public void giveClients(Machine from, String file) throws IOException, InterruptedException {
         workload.trust(from.inspect("cat " + file).succeeds());
     }
@@ -142,7 +147,9 @@ public final class Cluster {
         return running().stream().filter(machine -> machine != one).toList();
     }
 
-    /** Returns the machines whose PostgreSQL answers its client. A standby that an upgrade holds is not among them. */
+    /**
+     * Returns the machines where PostgreSQL answers. This excludes a standby that an upgrade keeps on the old version.
+     */
     public List<Machine> serving() {
         return running().stream().filter(this::answersItsClient).toList();
     }
@@ -165,7 +172,7 @@ public final class Cluster {
         return ledger().last().server().version();
     }
 
-    /** Whether an upgrade held a standby when the cluster was last found healthy. */
+    /** Whether the last healthy report showed a standby that an upgrade keeps on the old version. */
     public boolean holdsAStandby() {
         return health.lastHealthy().holdsAStandby();
     }
@@ -175,7 +182,7 @@ public final class Cluster {
         thaws.add(new Period(Instant.now(), Instant.now().plusSeconds(3)));
     }
 
-    /** Records that some nodes could not see others from that time until now. */
+    /** Records a network partition that began at {@code since} and ends now. */
     public void noteSplit(Instant since) {
         splits.add(new Period(since, Instant.now()));
     }
@@ -184,7 +191,7 @@ public final class Cluster {
         workload.checkOnePrimary(thaws);
     }
 
-    /** Returns the health reports that the clients have contradicted. They harm no later step, so the soak goes on. */
+    /** Returns the health reports that contradict what the clients saw. Such a report does not stop the soak. */
     public List<String> falseReports() {
         return HealthAgreement.falsehoods(health.reports(), ledger().commits(), splits);
     }

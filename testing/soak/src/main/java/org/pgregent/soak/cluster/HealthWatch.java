@@ -27,7 +27,10 @@ public final class HealthWatch {
     private static final ObjectMapper JSON =
             new ObjectMapper().disable(DeserializationFeature.FAIL_ON_UNKNOWN_PROPERTIES);
 
-    /** This costs a tenth of 'regentctl health'. The password changes in a rotation. */
+    /**
+     * Fetches the health report with curl, at a tenth of the cost of 'regentctl health'. The script reads the password
+     * each time, because a rotation changes it.
+     */
     private static final String QUERY = """
             cd /etc/pgregent
             grep -A1 'username: regent$' node.yml | grep -oE '[0-9a-f]{40}' | sed 's/^/user=regent:/' |
@@ -121,7 +124,7 @@ public final class HealthWatch {
         return health;
     }
 
-    /** Only the next report says whether the command has helped. */
+    /** Runs an advised command. A failure is only recorded, because the next health report shows whether it helped. */
     private void follow(String command) throws IOException, InterruptedException {
         int code = site.machines().get(0).start(command, "y\n").exitCode();
         remedies.put(Instant.now(), code == 0 ? command : command + " (exit code " + code + ")");

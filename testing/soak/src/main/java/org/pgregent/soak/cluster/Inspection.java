@@ -12,8 +12,9 @@ import org.pgregent.soak.machine.Machine;
 public final class Inspection {
 
     /**
-     * Prints the agent's start, the creation of its state directory, and a number for each {@link Growth.Resource}. A
-     * machine that has joined again after an upgrade also has the unused state directory of the old version.
+     * Prints the agent's start time, the creation time of its state directory, and a value for each {@link
+     * Growth.Resource}. It measures the most recently used state directory, because a machine that rejoined after an
+     * upgrade also has one for the old version.
      */
     private static final String MEASURE = """
             cd /proc/$(systemctl show --value -p MainPID pgregent)

@@ -6,7 +6,7 @@ import java.time.Instant;
 import java.util.Optional;
 import org.pgregent.soak.check.Violation;
 
-/** Polls until something has happened that the cluster owes. */
+/** Polls until the cluster reaches an expected state, and fails after a timeout. */
 public final class Waiting {
     private static final Duration TIMEOUT = Duration.ofMinutes(6);
     private static final Duration INTERVAL = Duration.ofSeconds(1);

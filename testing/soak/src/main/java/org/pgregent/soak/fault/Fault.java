@@ -83,7 +83,7 @@ public enum Fault {
         @Override
         public Optional<String> strike(Cluster cluster, Choices choices) throws IOException, InterruptedException {
             Machine victim = choices.victim(cluster);
-            // Like a runaway log, the file also takes the space that becomes free.
+            // Extend the file repeatedly, so that it also takes any space that is freed, as a runaway log would.
             victim.run("""
                     cd /var/lib/postgresql
                     for second in {1..%d}; do fallocate -l 4G filler 2>/dev/null || sleep 1; done

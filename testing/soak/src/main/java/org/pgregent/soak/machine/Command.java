@@ -55,7 +55,10 @@ public final class Command {
         return String.join("\n", lines);
     }
 
-    /** A command that hangs causes a plain IOException, because no fault excuses that. */
+    /**
+     * Waits for the exit code. A timeout throws a plain IOException instead of {@link CommandFailed}, because a command
+     * may fail during a fault but must never hang.
+     */
     public int exitCode() throws IOException, InterruptedException {
         if (!process.waitFor(TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             throw hangs();

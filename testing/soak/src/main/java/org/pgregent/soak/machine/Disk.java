@@ -15,7 +15,7 @@ record Disk(Path mountPoint) {
     }
 
     /**
-     * Discards all writes that have not been synchronized, as a power failure does. xfs_io can do that for ext4 too.
+     * Discards writes that were not flushed to disk, as a power failure does. Despite its name, xfs_io works on ext4.
      */
     void losePower() throws IOException, InterruptedException {
         run("""

@@ -21,7 +21,7 @@ public final class Machine {
               --tmpfs /run --tmpfs /run/lock --shm-size 256m -e container=docker --label org.testcontainers=true "${@:5}"
             """;
 
-    /** A stopped container has no process that could read its logs, so another one reads a copy. */
+    /** Saves a machine's logs. Its container may be stopped, so a temporary container reads a copy of the journal. */
     private static final String SAVE_LOGS = """
             docker cp "$1:/var/log/journal" - | docker run --rm -i --network none "$2" \\
               sh -c 'tar -xC /tmp && journalctl -q -D /tmp/journal -o short-iso-precise --no-hostname' >>"$4-journal.log"
@@ -76,7 +76,7 @@ public final class Machine {
         return new Command("'" + script + "' on " + name, words, input, onLine);
     }
 
-    /** Replaces this machine with one that has only the packages, and boots that. */
+    /** Recreates this machine with an empty disk and only the packages installed, and boots it. */
     public void install() throws IOException, InterruptedException {
         remove();
         disk.format();
@@ -106,7 +106,7 @@ public final class Machine {
 
     public void shutDown() throws IOException, InterruptedException {
         running = false;
-        // This signal means 'systemctl poweroff', whose own exit code would be a race.
+        // This signal makes systemd power off. 'systemctl poweroff' could be killed before it returns its exit code.
         docker("kill --signal RTMIN+4");
         docker("wait");
     }
@@ -138,7 +138,7 @@ public final class Machine {
         run("nft 'add table ip cut; delete table ip cut'");
     }
 
-    /** Sends a signal to the operator's commands, which are the JVMs of root. Returns whether there were any. */
+    /** Signals the operator's commands, that is, all Java processes owned by root. Returns whether there were any. */
     public boolean signalCommands(String signal) throws IOException, InterruptedException {
         return start("pkill -" + signal + " -u root -x java", "").exitCode() == 0;
     }

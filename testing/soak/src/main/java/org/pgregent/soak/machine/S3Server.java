@@ -40,7 +40,7 @@ public final class S3Server {
         return directory.resolve("certificate");
     }
 
-    /** The server then accepts connections, but answers nothing. */
+    /** Suspends the server. Clients can still connect, but get no response. */
     public void freeze() throws IOException, InterruptedException {
         Command.onHost("kill -STOP $1", rclone.pid()).succeeds();
     }

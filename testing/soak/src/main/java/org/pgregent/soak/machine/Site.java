@@ -13,7 +13,7 @@ import java.util.List;
 /** Three machines and an S3 server in a network of their own. */
 public final class Site {
 
-    /** The addresses come from the range that RFC 2544 reserves for tests. Docker refuses a subnet that is in use. */
+    /** Tries subnets until Docker accepts one as unused. They are in the range that RFC 2544 reserves for tests. */
     private static final String CREATE_NETWORK = """
             for number in {200..250}; do
               if docker network create --subnet 198.18.$number.0/24 "$1"; then echo "The subnet is 198.18.$number."; exit; fi

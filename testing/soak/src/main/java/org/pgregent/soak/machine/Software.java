@@ -12,10 +12,10 @@ public record Software(Path debianPackage, Path oldPostgres, Path newPostgres, P
     public static final int OLD_VERSION = 17;
     public static final int NEW_VERSION = 18;
 
-    /** Where each machine has the package. */
+    /** The path of pgregent's Debian package on each machine. */
     public static final String PACKAGE = "/root/pgregent.deb";
 
-    /** The limit makes 'regent init' size PostgreSQL for a small machine. */
+    /** Installs the package. MemoryMax makes 'regent init' size PostgreSQL for a small machine. */
     private static final String INSTALL = """
             cp /mnt/package %1$s; dpkg -i %1$s
             systemctl disable pgbouncer

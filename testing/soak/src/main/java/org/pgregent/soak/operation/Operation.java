@@ -28,7 +28,7 @@ public abstract class Operation {
         this.terminal = choices.of(cluster.running());
     }
 
-    /** If this is true, the operation must succeed unless a fault strikes. */
+    /** Whether the cluster's state allows this operation. If so, it must succeed unless a fault is injected. */
     public boolean isPossible() {
         return true;
     }
@@ -40,7 +40,8 @@ public abstract class Operation {
     public abstract void run() throws Exception;
 
     /**
-     * Called if a command has failed, when the fault is repaired. Does what the manual requires after an interruption.
+     * Does what the manual requires after an interruption. It is called after the fault has been repaired, and only if
+     * a command has failed.
      */
     public void resume() throws Exception {}
 
@@ -57,7 +58,7 @@ public abstract class Operation {
         repeatUntil(() -> false);
     }
 
-    /** Like {@link #repeat}, but also ends when the interrupted commands turn out to have had their effect. */
+    /** Like {@link #repeat}, but also stops once {@code done} reports that an earlier attempt has taken effect. */
     void repeatUntil(BooleanSupplier done) throws Exception {
         for (int attempt = 1; ; attempt++) {
             Thread.sleep(REPETITION_DELAY.toMillis());
@@ -76,7 +77,7 @@ public abstract class Operation {
         }
     }
 
-    /** Does what the error of a repeated command asks for. */
+    /** Follows the advice in the error message of a failed attempt, before the next attempt. */
     void followAdvice(CommandFailed error) throws Exception {}
 
     static void require(boolean condition, String otherwise) {

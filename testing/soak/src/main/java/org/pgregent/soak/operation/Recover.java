@@ -12,7 +12,10 @@ import org.pgregent.soak.cluster.Waiting;
 import org.pgregent.soak.machine.Command;
 import org.pgregent.soak.machine.Machine;
 
-/** Two machines are lost, and the third continues alone. Then they return, must stay stopped, and are invited again. */
+/**
+ * Tests {@code regent recover}: two machines fail, and the third continues alone. When the two boot again, they must
+ * keep PostgreSQL stopped. Finally they are invited back into the cluster.
+ */
 final class Recover extends Operation {
     private final List<Machine> lost = cluster.except(terminal);
     private final Instant began = Instant.now();
@@ -37,7 +40,7 @@ final class Recover extends Operation {
         safe = Instant.now();
         cluster.workload().checkRows(terminal.address());
         if (terminal != cluster.primary() && !choices.oneIn(3)) {
-            // The survivor lags, but the archive has what it lacks.
+            // Make the surviving standby fall behind, so that it must fetch the missing WAL from the archive.
             terminal.cutOffFrom(lost);
             choices.pause(12, 20);
             safe = cluster.workload().awaitCommit().sent();

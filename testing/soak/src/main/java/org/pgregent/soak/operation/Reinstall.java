@@ -13,7 +13,9 @@ final class Reinstall extends Operation {
         super(cluster, choices);
     }
 
-    /** A fault in this part would test dpkg. */
+    /**
+     * Installs the package before any fault is injected, because interrupting the installation would only test dpkg.
+     */
     @Override
     public void prepare() throws Exception {
         terminal.run("dpkg -i " + Software.PACKAGE);

@@ -8,7 +8,7 @@ import org.pgregent.soak.check.History;
 import org.pgregent.soak.cluster.Choices;
 import org.pgregent.soak.cluster.Cluster;
 
-/** Puts the cluster back to an earlier time, which may be in a history that an earlier replacement has discarded. */
+/** Restores the whole cluster to an earlier time. The target may be on a timeline that a previous restore abandoned. */
 final class ReplaceCluster extends Operation {
     private RestoredCopy copy;
     private History.Cut content;

@@ -3,7 +3,7 @@ package org.pgregent.soak.operation;
 import org.pgregent.soak.cluster.Choices;
 import org.pgregent.soak.cluster.Cluster;
 
-/** Restores a copy of any history and any major version. */
+/** Restores a separate copy of the database. The target time may precede earlier restores and major upgrades. */
 final class RestoreCopy extends Operation {
     private RestoredCopy copy;
 

@@ -25,7 +25,10 @@ import org.pgregent.soak.machine.Machine;
 final class RestoredCopy {
     private static final Pattern RANGE = Pattern.compile("Restorable from (\\S+) to (\\S+) on timeline");
 
-    /** The list has whole seconds, and WAL is archived some time after its last commit. */
+    /**
+     * Shrinks each restorable range at both ends, because {@code backup list} prints only whole seconds, and WAL is
+     * archived some time after its last commit.
+     */
     private static final Duration MARGIN = Duration.ofSeconds(-2);
 
     private final Cluster cluster;
@@ -36,7 +39,7 @@ final class RestoredCopy {
     RestoredCopy(Cluster cluster, Choices choices, List<Commit> candidates) throws IOException, InterruptedException {
         this.cluster = cluster;
         this.machine = choices.of(cluster.serving());
-        // A drill that the agents have begun by themselves would be in the way.
+        // Discard any existing copy. The agents may have started a restore drill, which would block this restore.
         discard();
         List<Period> ranges = RANGE.matcher(machine.run("regentctl backup list"))
                 .results()
@@ -53,7 +56,7 @@ final class RestoredCopy {
         return machine;
     }
 
-    /** Returns what the copy contains. */
+    /** Restores the copy, checks its rows, and returns the point in the commit history that it has reached. */
     History.Cut restore() throws IOException, InterruptedException {
         Instant requested = target.map(Commit::acknowledged).orElseGet(Instant::now);
         Command restore = machine.start("regentctl restore --to " + (target.isPresent() ? requested : "latest"), "");
@@ -74,7 +77,8 @@ final class RestoredCopy {
             cluster.ledger().check(subject, rows, content);
         } catch (Violation e) {
             if (admitsLess) {
-                // That is honest, but only a fault excuses it.
+                // The restore has warned that the copy may be incomplete. Treat this as a failed command, which is
+                // acceptable only during a fault.
                 throw new CommandFailed(e.getMessage() + "\n" + restore.output());
             }
             throw e;

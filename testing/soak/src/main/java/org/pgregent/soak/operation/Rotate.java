@@ -9,7 +9,7 @@ import org.pgregent.soak.machine.Command;
 import org.pgregent.soak.machine.CommandFailed;
 import org.pgregent.soak.machine.Machine;
 
-/** A routine rotation, after which the operator trusts the backup repository again. */
+/** Replaces the cluster's secrets with {@code regent rotate}, and then runs {@code regentctl backup trust}. */
 final class Rotate extends Operation {
     private static final Pattern STOPPED = Pattern.compile("not running on (\\w+): start it there with '(.*?)'\\.");
 
@@ -34,7 +34,10 @@ final class Rotate extends Operation {
         repeat();
     }
 
-    /** The cluster is paused, so no agent starts the server of a machine that was rebooted. */
+    /**
+     * Starts PostgreSQL on the machines that the error names. The cluster is paused during a rotation, so the agents do
+     * not start it after a reboot.
+     */
     @Override
     void followAdvice(CommandFailed error) throws Exception {
         for (MatchResult advice : STOPPED.matcher(error.getMessage()).results().toList()) {

@@ -30,7 +30,7 @@ final class Upgrade extends Operation {
         awaitTheAgents(terminal);
     }
 
-    /** The agents complete or abort an operation without its command. */
+    /** Waits until no operation is running. The agents complete or abort one even if regentctl has been killed. */
     static void awaitTheAgents(Machine terminal) throws IOException, InterruptedException {
         Waiting.until("the agents to end the operation", () -> {
             Thread.sleep(3000);

@@ -8,7 +8,7 @@ import org.pgregent.soak.cluster.Choices;
 import org.pgregent.soak.cluster.Cluster;
 import org.pgregent.soak.machine.Software;
 
-/** Returns to the old version, which must have all its own commits and none of the new version. */
+/** Undoes an upgrade. All commits made before the upgrade must remain, and none made on the new version. */
 final class UpgradeBack extends Operation {
     private final Instant began = Instant.now();
 
