@@ -142,7 +142,7 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
     }
 
     private Optional<RestoredContent> ofLastAttempt(Source source, Consumer<String> progress)
-            throws InterruptedException {
+            throws PostgresException, InterruptedException {
         if (!isRecovered()) {
             return Optional.empty();
         }
@@ -151,6 +151,11 @@ public record RebuiltDatabase(List<String> asOwner, Path work) {
             return last.attempt().equals(source.attempt())
                     ? Optional.of(source.plan.judge(last.outcome()))
                     : Optional.empty();
+        } catch (StoredFormat.UnknownFormatException e) {
+            throw new PostgresException(
+                    "another version of pgregent has restored the database in " + work
+                            + ": repeat the command with that version, or remove the directory",
+                    e);
         } catch (PostgresException | IOException unusable) {
             // Restore again: if the last recovery ended too early, the archive may have been repaired since.
             progress.accept("The result of the last attempt cannot be reused, so the restore starts again");
