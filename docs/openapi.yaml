@@ -150,8 +150,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -185,8 +185,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -221,8 +221,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -252,8 +252,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -309,8 +309,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -385,8 +385,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -420,8 +420,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -481,8 +481,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -516,8 +516,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -563,7 +563,8 @@ paths:
   /regent/v1/plans/enable-backups:
     post:
       operationId: "plan_enable_backups"
-      description: "Tries a repository on all members, and plans to use it."
+      description: "Tests a backup repository on all members, and creates a plan to\
+        \ enable backups to it."
       tags:
       - "clients"
       x-access: "authenticated"
@@ -572,8 +573,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -598,8 +599,8 @@ paths:
   /regent/v1/plans/disable-backups:
     post:
       operationId: "plan_disable_backups"
-      description: "Plans the end of backups and archiving. The repository stays as\
-        \ it is."
+      description: "Creates a plan to disable backups and WAL archiving. Nothing is\
+        \ deleted from the repository."
       tags:
       - "clients"
       x-access: "authenticated"
@@ -608,8 +609,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -629,7 +630,8 @@ paths:
   /regent/v1/plans/trust-repository:
     post:
       operationId: "plan_trust_repository"
-      description: "Plans to declare that nobody else has had the repository's keys."
+      description: "Creates a plan to mark the repository as trusted. Confirm it only\
+        \ if the repository's keys were not stolen."
       tags:
       - "clients"
       x-access: "authenticated"
@@ -638,8 +640,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -668,8 +670,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -703,8 +705,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -729,7 +731,8 @@ paths:
   /regent/v1/plans/upgrade-back:
     post:
       operationId: "plan_upgrade_back"
-      description: "Checks the held standby, and plans the return to its old version."
+      description: "Checks the standby that was held on the old version, and creates\
+        \ a plan to return the cluster to that version."
       tags:
       - "clients"
       x-access: "authenticated"
@@ -738,8 +741,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -764,8 +767,8 @@ paths:
   /regent/v1/plans/finish-upgrade:
     post:
       operationId: "plan_finish_upgrade"
-      description: "Plans to upgrade the held standby too, which gives up the way\
-        \ back."
+      description: "Creates a plan to upgrade the standby that was held on the old\
+        \ version. The upgrade then cannot be undone."
       tags:
       - "clients"
       x-access: "authenticated"
@@ -774,8 +777,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -805,8 +808,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -835,8 +838,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -913,8 +916,8 @@ paths:
   /regent/v1/peer/repository/try:
     post:
       operationId: "try_repository"
-      description: "Saves the keys of a repository, and tries them. The primary also\
-        \ creates the cluster's place there."
+      description: "Saves the keys of a repository, and tests them. The primary also\
+        \ initializes the repository for this cluster."
       tags:
       - "agents"
       x-access: "authenticated"
@@ -1024,8 +1027,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -1080,8 +1083,8 @@ paths:
       parameters:
       - name: "id"
         in: "query"
-        description: "the ID for the operation that it starts. A second request with\
-          \ this ID returns the same operation"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
         schema:
           type: "string"
           pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
@@ -1143,12 +1146,12 @@ components:
           type: "array"
           items:
             $ref: "#/components/schemas/Range"
-          description: "the latest first"
+          description: "the time ranges that can be restored, the latest first"
         backups:
           type: "array"
           items:
             $ref: "#/components/schemas/Entry"
-          description: "the oldest first"
+          description: "the backups, the oldest first"
         drill:
           allOf:
           - $ref: "#/components/schemas/Drill"
@@ -1271,10 +1274,10 @@ components:
         pooler:
           type: "object"
           additionalProperties: {}
-          description: "that section, if it has changed"
+          description: "the pooler section of the configuration, if it has changed"
     Confirmation:
-      description: "The consent to one plan. It is refused if the cluster's data,\
-        \ or anything else that the plan relies on, has changed."
+      description: "A request to carry out a plan. It is refused if the data generation,\
+        \ or another basis of the plan, has changed."
       type: "object"
       properties:
         id:
@@ -1334,7 +1337,8 @@ components:
       - "user"
       - "summary"
     CopyRequest:
-      description: "The restore of a copy beside the cluster, which stays as it is."
+      description: "A request to restore a backup as a separate database server. The\
+        \ running cluster is not changed."
       type: "object"
       properties:
         target:
@@ -1427,8 +1431,8 @@ components:
         keep_days:
           type: "integer"
           format: "int32"
-          description: "how far back a restore must reach; by default as before, or\
-            \ 14"
+          description: "how many days back a restore must be possible; by default\
+            \ the current setting, or else 14"
         take_over:
           type: "boolean"
           description: "use the repository of another cluster that is gone for good"
@@ -1474,7 +1478,8 @@ components:
         last_change:
           allOf:
           - $ref: "#/components/schemas/OperationStatus"
-          description: "the running or the last restore, upgrade or return"
+          description: "the running or most recent restore, upgrade or rollback of\
+            \ an upgrade"
         last_upgrade:
           allOf:
           - $ref: "#/components/schemas/UpgradeRequest"
@@ -1504,7 +1509,8 @@ components:
           type: "string"
         about:
           type: "string"
-          description: "the member whose loss would explain the problem"
+          description: "the member concerned, if the problem could simply be a result\
+            \ of that member being down"
       required:
       - "check"
       - "severity"
@@ -1525,7 +1531,8 @@ components:
           type: "string"
         forecast:
           type: "string"
-          description: "what happens next, or after the loss of the primary"
+          description: "what the cluster will do next, or what it would do if the\
+            \ primary failed"
         status:
           type: "string"
           enum:
@@ -1537,7 +1544,7 @@ components:
           type: "array"
           items:
             $ref: "#/components/schemas/HealthProblem"
-          description: "causes before their effects"
+          description: "the problems found, with causes listed before their effects"
         nodes:
           type: "object"
           additionalProperties:
@@ -1559,7 +1566,7 @@ components:
       - "dcs_servers"
       - "dcs_serving"
     Loss:
-      description: "Something that a plan gives up."
+      description: "Something that is lost if a plan is carried out."
       type: "object"
       properties:
         kind:
@@ -1683,11 +1690,11 @@ components:
         disk_free:
           type: "integer"
           format: "int64"
-          description: "in bytes"
+          description: "the free disk space in bytes"
         pooler_port:
           type: "integer"
           format: "int64"
-          description: "present if its pooler serves"
+          description: "the port of its pooler, if the pooler accepts clients"
         backup:
           type: "string"
       required:
@@ -1813,8 +1820,8 @@ components:
       - "phase"
       - "started"
     Piece:
-      description: "A compressed part of the new data, and the position of the next\
-        \ one."
+      description: "A compressed chunk of the restored or upgraded files, and the\
+        \ position of the next chunk."
       type: "object"
       properties:
         content:
@@ -1833,7 +1840,8 @@ components:
       - "next_entry"
       - "next_offset"
     PieceRef:
-      description: "A position in the new data of a restore or an upgrade."
+      description: "A position in the files that a restore or an upgrade has produced,\
+        \ from which a member continues its download."
       type: "object"
       properties:
         generation:
@@ -1899,8 +1907,8 @@ components:
         expires:
           type: "string"
           format: "date-time"
-          description: "a plan also becomes invalid if the agent that has made it\
-            \ is restarted"
+          description: "when the plan becomes invalid. A restart of the agent that\
+            \ made the plan also invalidates it"
         confirmation:
           $ref: "#/components/schemas/Confirmation"
       required:
@@ -1989,7 +1997,8 @@ components:
           type: "boolean"
           description: "disconnect the clients instead of waiting for their transactions"
     RepositoryAccess:
-      description: "A place for backups and archived WAL."
+      description: "The location and the credentials of a repository, which stores\
+        \ backups and archived WAL."
       type: "object"
       properties:
         location:
@@ -2003,7 +2012,8 @@ components:
         passphrase:
           type: "string"
           format: "password"
-          description: "it encrypts the repository. Store it outside the cluster"
+          description: "the passphrase that encrypts the repository. Store it outside\
+            \ the cluster"
       required:
       - "location"
     RepositoryFindings:
@@ -2017,8 +2027,8 @@ components:
           type: "boolean"
         unexposed:
           type: "boolean"
-          description: "whether the repository is empty, and none of the member's\
-            \ former keys opens it"
+          description: "true if the repository is empty and cannot be opened with\
+            \ any key that the member used earlier"
         needs_restart:
           type: "boolean"
           description: "whether archive_mode is off"
@@ -2036,7 +2046,8 @@ components:
             type: "string"
             format: "password"
     RepositoryRef:
-      description: "Names the file in which each node keeps the options of a repository."
+      description: "Identifies a backup repository. The ID also names the file in\
+        \ which each node keeps the repository's options."
       type: "object"
       properties:
         id:
@@ -2052,22 +2063,23 @@ components:
       properties:
         id:
           type: "string"
-          description: "it changes whenever backups are enabled, and is absent while\
-            \ they are disabled"
+          description: "a new ID is assigned each time backups are enabled. It is\
+            \ absent while they are disabled"
         location:
           type: "string"
         trusted:
           type: "boolean"
-          description: "false after a rotation, because a thief may have the repository's\
-            \ keys"
+          description: "false after the cluster's secrets were rotated, because whoever\
+            \ stole them may also have the repository's keys"
         former:
           type: "array"
           items:
             type: "string"
-          description: "the locations of the untrusted repositories that were given\
-            \ up"
+          description: "the locations of untrusted repositories that the cluster no\
+            \ longer uses"
     RepositoryTrial:
-      description: "A repository that a member is to save and to try."
+      description: "Asks a member to save the settings of a backup repository and\
+        \ to test its access."
       type: "object"
       properties:
         ref:
@@ -2089,11 +2101,11 @@ components:
           type: "array"
           items:
             type: "string"
-          description: "by default, all"
+          description: "the members to restart; by default all"
         only_pending:
           type: "boolean"
-          description: "skip the members that have no parameter change that needs\
-            \ a restart"
+          description: "restart only the members on which a changed parameter is waiting\
+            \ for a restart"
         no_drain:
           type: "boolean"
           description: "disconnect the primary's clients instead of waiting for their\
@@ -2113,7 +2125,8 @@ components:
         time:
           type: "string"
           format: "date-time"
-          description: "by default, the end of the archive"
+          description: "the point in time to restore; by default the end of the WAL\
+            \ archive"
         backup:
           type: "string"
           description: "the label of the backup to begin with, instead of the latest\
@@ -2121,14 +2134,15 @@ components:
         timeline:
           type: "integer"
           format: "int64"
-          description: "the history to follow, instead of the one that was current\
-            \ at the time"
+          description: "the timeline to follow; by default the one that was current\
+            \ at the requested time"
         accept_gap:
           type: "boolean"
           description: "restore as much as possible, even if the archive lacks WAL\
             \ before that time"
     RestoredContent:
-      description: "What a recovery has produced, which may be less than was requested."
+      description: "Describes the data that a restore has produced. The data may end\
+        \ earlier than was requested."
       type: "object"
       properties:
         target:
@@ -2137,8 +2151,8 @@ components:
           description: "what was requested"
         at_target:
           type: "boolean"
-          description: "whether it has found a commit after the requested time, so\
-            \ that a repetition could not get more"
+          description: "whether recovery stopped at a commit after the requested time.\
+            \ If so, repeating the restore would not recover more data"
         as_of:
           type: "string"
           format: "date-time"
@@ -2234,7 +2248,8 @@ components:
         hold_megabytes:
           type: "integer"
           format: "int64"
-          description: "how much WAL the member can retain for a held standby"
+          description: "how much WAL the member can retain for the held standby, which\
+            \ stays on the old version"
         lost_slots:
           type: "array"
           items:
@@ -2261,21 +2276,23 @@ components:
           format: "int32"
         hold:
           type: "string"
-          description: "the standby that keeps the old version as a way back; by default\
-            \ one of at least two"
+          description: "the standby that stays on the old version, so that the upgrade\
+            \ can be undone. By default, one is chosen if the cluster has at least\
+            \ two standbys"
         no_hold:
           type: "boolean"
-          description: "upgrade all standbys at once, so that there is no way back"
+          description: "upgrade all standbys at once, so that the upgrade cannot be\
+            \ undone"
         hold_hours:
           type: "integer"
           format: "int32"
-          description: "when the held standby is upgraded too; by default after 24\
-            \ hours"
+          description: "after how many hours the held standby is upgraded too; by\
+            \ default 24"
         max_pause_seconds:
           type: "integer"
           format: "int64"
-          description: "abort if the conversion takes longer; by default a minute\
-            \ more than three times the prediction"
+          description: "abort if the conversion takes longer than this; by default\
+            \ three times the predicted time, plus one minute"
         drop_logical_slots:
           type: "boolean"
           description: "accept the loss of the logical slots that cannot be carried\
@@ -2314,8 +2331,8 @@ components:
       - "timeline"
       - "lsn"
     WayBackRequest:
-      description: "The return to the held standby's old version, which discards all\
-        \ commits since the upgrade."
+      description: "A request to undo a major upgrade by returning to the standby\
+        \ that was held on the old version. All commits since the upgrade are lost."
       type: "object"
       properties:
         no_drain:
@@ -2330,8 +2347,8 @@ components:
         expected_end:
           type: "string"
           format: "date-time"
-          description: "when it will reach its limit of time or WAL, and be upgraded\
-            \ too"
+          description: "when this standby is expected to be upgraded too, because\
+            \ a time or WAL limit is reached"
       required:
       - "member"
       - "expected_end"
