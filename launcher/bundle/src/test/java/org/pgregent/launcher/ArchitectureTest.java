@@ -96,7 +96,7 @@ class ArchitectureTest {
             entry(STATUS, List.of(HEALTH)),
             entry(METRICS, List.of(STATUS, HEALTH, BACKUP)),
             entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH, DISPATCH, POOLER)),
-            entry(REST_CLIENT, List.of(REST, STATUS)),
+            entry(REST_CLIENT, List.of(CONFIG, REST, STATUS)),
             // Packages of the modules ctl and setup.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA)),
             entry(CONSOLE, List.of(CTL_CLIENT, SCHEMA, SOURCE)),
