@@ -31,7 +31,7 @@ class AdministrationIT {
     private static final String HEALTH = "regentctl health || true";
     private static final Duration LIMIT = Duration.ofMinutes(5);
     private static final String PASSWORD =
-            "sed -n '/^restapi:/,$s/^ *password: //p' /etc/pgregent/node.yml | head -1 | xargs";
+            "sed -n '/^restapi:/,$s/^ *password: //p' /etc/pgregent/node.yml | head -1 | cut -d' ' -f1 | xargs";
 
     @RegisterExtension
     final GuideCluster cluster = new GuideCluster(false);
