@@ -127,7 +127,21 @@ class ArchitectureTest {
             entry(NOTIFY, List.of()),
             entry(LOG, List.of(CONFIG, REST)),
             entry(DEMO, List.of()),
-            entry(MAIN, List.of(CONFIG, SCHEMA, SOURCE, PLUGIN, REST_CLIENT, RUN, CTL, DEMO, LOG, NOTIFY, SETUP)));
+            entry(
+                    MAIN,
+                    List.of(
+                            CONFIG,
+                            SCHEMA,
+                            SOURCE,
+                            PLUGIN,
+                            REST_CLIENT,
+                            RUN,
+                            CTL,
+                            DEMO,
+                            LOG,
+                            NOTIFY,
+                            SETUP,
+                            PROVISIONING)));
 
     @Test
     void freeSpaceIsMeasuredWithoutTheMountTable() {
@@ -150,7 +164,7 @@ class ArchitectureTest {
 
     @Test
     void eachPackageUsesOnlyTheListedPackages() {
-        MAY_USE.forEach((user, used) -> classes()
+        assertThat(MAY_USE).allSatisfy((user, used) -> classes()
                 .that()
                 .resideInAPackage(user)
                 .should()
