@@ -12,7 +12,6 @@ import java.sql.Statement;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.PoolerPlan;
@@ -434,7 +433,7 @@ final class PgBouncer implements AutoCloseable {
                     && !plan.standbyCluster()
                     && balancer.isEmpty()
                     && isCurrent(Optional.of(plan))) {
-                LockSupport.parkNanos(PROMOTION_POLL.toNanos());
+                Deadline.in(PROMOTION_POLL).pause(PROMOTION_POLL);
                 writable = isWritable(statement);
             }
             return writable || plan.standbyCluster()
@@ -442,6 +441,9 @@ final class PgBouncer implements AutoCloseable {
                     : Optional.of(at.host() + ":" + at.port() + READ_ONLY);
         } catch (SQLException e) {
             return Optional.of(at.host() + ":" + at.port() + ": " + Connections.oneLine(e));
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Optional.of("the test login was interrupted");
         }
     }
 
