@@ -107,8 +107,12 @@ final class BackedUpServer implements AutoCloseable {
         node.postgres.initialize(settings, PgFixture.LONG);
         node.postgres.startPrimary(settings, PgFixture.LONG);
         node.sql("CREATE TABLE orders (id int PRIMARY KEY)");
+        // As in 'backup enable', the repository is tried before the configuration names it.
+        section.remove("id");
         observe(Map.of());
         prepare(new RepositoryRef("r1", Optional.of("production")));
+        section.put("id", "r1");
+        observe(Map.of());
         PgFixture.await(
                 "the first backup",
                 () -> backups.status().latest().isPresent() && !backups.status().busy());

@@ -241,6 +241,8 @@ class RestoreIT {
         assertThat(server.shell("cd state/backup; ls *.conf")).isEqualTo("r1.conf");
         assertThatThrownBy(() -> server.ask(PeerEndpoints.FORGET_REPOSITORY, new RepositoryRef("r1", Optional.empty())))
                 .hasMessageContaining("in use");
+        assertThatThrownBy(() -> server.prepare(new RepositoryRef("r1", Optional.empty())))
+                .hasMessageContaining("not replaced");
         assertThat(list().backups()).isNotEmpty();
     }
 
