@@ -118,4 +118,8 @@ public final class InitMachines implements AutoCloseable {
             harness.close();
         }
     }
+
+    public ProcessHandle agent(DemoNode node) {
+        return harness.cluster().agent(node).orElseThrow().toHandle();
+    }
 }
