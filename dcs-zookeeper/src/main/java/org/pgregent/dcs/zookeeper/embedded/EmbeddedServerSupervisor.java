@@ -34,6 +34,7 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
     private static final Logger LOG = LoggerFactory.getLogger(EmbeddedServerSupervisor.class);
 
     private static final Duration CHECK_INTERVAL = Duration.ofSeconds(1);
+    private static final Duration PROBE_INTERVAL = Duration.ofSeconds(30);
     private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(2);
     private static final Duration SILENT_MAX = Duration.ofSeconds(10);
     private static final Duration START_MAX = Duration.ofSeconds(30);
@@ -70,6 +71,7 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
     private long reconnectedNanos = System.nanoTime();
     private long servedNanos;
     private long answeredNanos;
+    private long probedNanos;
 
     private EmbeddedServerSupervisor(EmbeddedSettings settings) {
         this.settings = settings;
@@ -338,6 +340,14 @@ public final class EmbeddedServerSupervisor implements InProcessServer {
             return fatalError;
         }
         long now = System.nanoTime();
+        // A probe costs a TLS handshake, so a server that has passed the last one and still serves is rarely probed.
+        boolean passedRecently = serving && answered && now - probedNanos < PROBE_INTERVAL.toNanos();
+        if (passedRecently && peer.isServing()) {
+            servedNanos = now;
+            answeredNanos = now;
+            return Optional.empty();
+        }
+        probedNanos = now;
         ServerStatus status = ServerStatus.of(settings.own().client(), tls, PROBE_TIMEOUT);
         if (status == ServerStatus.REFUSED && !handshakeFails) {
             LOG.warn(
