@@ -1,5 +1,6 @@
 package org.pgregent.core.decide;
 
+import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -30,6 +31,8 @@ public record RaceMemory(
 
     static final RaceMemory NONE =
             new RaceMemory(Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty(), false, Map.of());
+
+    private static final Duration SHORT_TTL = Duration.ofSeconds(15);
 
     public record Asked(long nanos, boolean silent) {}
 
@@ -63,10 +66,16 @@ public record RaceMemory(
                 .forEach(answer -> next.put(
                         answer.name(),
                         new Asked(peers.queriedNanos().orElseThrow(), !answer.reachable() && !answer.down())));
+        boolean leaderIsAlive = s.postgres().isStreaming() && (hasNewPosition(s) || !streamOutlastsLease(s));
         next.keySet()
-                .removeIf(name -> s.cluster().member(name).isPresent()
-                        && (!s.cluster().isLeader(name) || s.postgres().isStreaming()));
+                .removeIf(name ->
+                        s.cluster().member(name).isPresent() && (!s.cluster().isLeader(name) || leaderIsAlive));
         return next;
+    }
+
+    /** Whether a lost leader's key may expire before TCP has closed the replication connection to that leader. */
+    public static boolean streamOutlastsLease(Situation s) {
+        return s.settings().ttl().compareTo(SHORT_TTL) < 0;
     }
 
     RaceMemory elected(boolean is) {

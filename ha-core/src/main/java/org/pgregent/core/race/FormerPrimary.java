@@ -11,6 +11,7 @@ import org.pgregent.core.decide.RaceMemory;
 import org.pgregent.core.decide.Situation;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
 import org.pgregent.core.model.Upstream;
 
@@ -44,7 +45,7 @@ public final class FormerPrimary {
     /**
      * Returns the members without a member key that the election must query. A member that has recently failed to
      * answer is skipped, because it would delay the election by a timeout. While there is no leader, it is queried
-     * anyway if this standby is still connected to it or the cluster is paused.
+     * anyway if it may still be sending WAL to this standby, or if the cluster is paused.
      */
     static List<NodeName> toQueryWithoutMemberKey(Situation s) {
         Duration ttl = s.settings().ttl();
@@ -52,7 +53,9 @@ public final class FormerPrimary {
                 .filter(name -> {
                     boolean led = s.memory().dcs().lastLeader().equals(Optional.of(name));
                     Duration valid = led || leaderlessFor(s).compareTo(ttl) > 0 ? ttl : ABSENT_INTERVAL.multipliedBy(2);
-                    return (s.nobodyLeads() && (streamsFrom(s, name) || s.paused()))
+                    boolean maySendWal = streamsFrom(s, name) && !isSilentSinceItsLastWal(s, name);
+                    boolean mayBeWritable = s.nobodyLeads() && (maySendWal || s.paused());
+                    return mayBeWritable
                             || asked(s, name, valid)
                                     .filter(RaceMemory.Asked::silent)
                                     .isEmpty();
@@ -66,17 +69,55 @@ public final class FormerPrimary {
                 .postgres()
                 .upstream()
                 .map(Upstream::name)
-                .filter(name -> s.cluster().isLeader(name) && !s.postgres().isStreaming() && !s.inStandbyCluster())
-                .filter(name -> asked(s, name, s.settings().ttl().dividedBy(2)).isEmpty()
-                        && asked(s, name, ABSENT_INTERVAL)
-                                .filter(last -> !last.silent())
-                                .isEmpty())
+                .filter(name -> s.cluster().isLeader(name) && !s.inStandbyCluster())
+                .filter(name ->
+                        s.postgres().isStreaming() ? hasStoppedSending(s, name) : isUnaskedSinceDisconnection(s, name))
                 .stream();
         return Stream.concat(lostLeader, withoutMemberKey(s).stream().filter(name -> asked(s, name, ABSENT_INTERVAL)
                         .isEmpty()))
                 .filter(name -> s.cluster().evidence().members().containsKey(name.value()))
                 .distinct()
                 .toList();
+    }
+
+    private static boolean isUnaskedSinceDisconnection(Situation s, NodeName leader) {
+        return asked(s, leader, s.settings().ttl().dividedBy(2)).isEmpty()
+                && asked(s, leader, ABSENT_INTERVAL)
+                        .filter(last -> !last.silent())
+                        .isEmpty();
+    }
+
+    /**
+     * Whether to query a leader whose WAL has stopped arriving. One answer shows that it is merely idle. Without an
+     * answer, the query is repeated until its key would have expired.
+     */
+    private static boolean hasStoppedSending(Situation s, NodeName leader) {
+        Duration ttl = s.settings().ttl();
+        Duration quiet = withoutWal(s);
+        boolean mayExpireSoon = quiet.compareTo(ttl.dividedBy(2)) > 0 && quiet.compareTo(ttl.multipliedBy(2)) < 0;
+        boolean hasAnswered = asked(s, leader, quiet.minus(ttl.dividedBy(2)))
+                .filter(last -> !last.silent())
+                .isPresent();
+        return RaceMemory.streamOutlastsLease(s)
+                && mayExpireSoon
+                && !hasAnswered
+                && asked(s, leader, s.settings().memberTimeout()).isEmpty();
+    }
+
+    /** Whether the member has just left a query unanswered, and has sent no WAL since that query. */
+    private static boolean isSilentSinceItsLastWal(Situation s, NodeName name) {
+        Duration recent = s.settings().memberTimeout().plus(PeerAnswers.MAX_AGE);
+        return asked(s, name, Collections.min(List.of(recent, withoutWal(s))))
+                .filter(RaceMemory.Asked::silent)
+                .isPresent();
+    }
+
+    private static Duration withoutWal(Situation s) {
+        return s.memory()
+                .race()
+                .received()
+                .map(last -> s.now().since(last.sinceNanos()))
+                .orElse(Duration.ZERO);
     }
 
     private static boolean streamsFrom(Situation s, NodeName name) {

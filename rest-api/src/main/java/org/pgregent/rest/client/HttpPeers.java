@@ -36,6 +36,7 @@ import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.rest.status.SyncStatus;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /** The HTTP client for the REST API of the other members. */
 public final class HttpPeers implements Peers {
@@ -232,8 +233,11 @@ public final class HttpPeers implements Peers {
 
     private static PeerAnswer logAndParse(Peer peer, HttpResponse<String> response) {
         String body = response.body();
-        LOG.info("Got response from {} {}: {}", peer.name(), peer.apiUrl(), loggable(body));
-        return parse(peer, body);
+        PeerAnswer answer = parse(peer, body);
+        // A standby queries its primary whenever the writes pause. An election that finds a primary logs that itself.
+        LOG.atLevel(answer.writable() ? Level.DEBUG : Level.INFO)
+                .log("Got response from {} {}: {}", peer.name(), peer.apiUrl(), loggable(body));
+        return answer;
     }
 
     /**
