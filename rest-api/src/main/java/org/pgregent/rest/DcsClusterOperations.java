@@ -22,6 +22,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
 import org.pgregent.dcs.spi.WriteResult;
+import org.pgregent.host.ProcessorLoad;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -83,9 +84,10 @@ public final class DcsClusterOperations implements ClusterOperations {
     @Override
     public List<PeerAnswer> queryMembers(List<Peer> members) {
         CompletableFuture<List<PeerAnswer>> answers = new CompletableFuture<>();
-        peers.query(members, QUERY_TIMEOUT, answers::complete);
+        Duration timeout = ProcessorLoad.stretch(QUERY_TIMEOUT);
+        peers.query(members, timeout, answers::complete);
         try {
-            return answers.get(QUERY_TIMEOUT.multipliedBy(2).toMillis(), TimeUnit.MILLISECONDS);
+            return answers.get(timeout.multipliedBy(2).toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         } catch (ExecutionException | TimeoutException failure) {

@@ -27,6 +27,7 @@ import org.pgregent.core.port.Clock;
 import org.pgregent.core.port.Postgres;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
+import org.pgregent.host.ProcessorLoad;
 import org.pgregent.host.tls.PemFile;
 import org.pgregent.operations.dispatch.Handlers;
 import org.pgregent.operations.health.Finding;
@@ -278,7 +279,8 @@ public final class RestApi {
      */
     Map<String, Object> members() {
         ClusterView known = board.cluster().orElse(ClusterView.UNKNOWN);
-        Optional<ClusterView> current = known.reachable() ? read(MEMBERS_TIMEOUT) : Optional.empty();
+        Optional<ClusterView> current =
+                known.reachable() ? read(ProcessorLoad.stretch(MEMBERS_TIMEOUT)) : Optional.empty();
         Map<String, Object> json = ClusterJson.of(current.orElse(known), local.scope());
         current.orElse(known).initialize().ifPresent(key -> json.put("initialize", key.value()));
         if (current.isEmpty()) {

@@ -1,10 +1,6 @@
 package org.pgregent.ctl;
 
 import java.net.URI;
-import java.net.UnixDomainSocketAddress;
-import java.nio.channels.Channels;
-import java.nio.channels.SocketChannel;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.temporal.ChronoUnit;
 import java.util.Comparator;
@@ -12,11 +8,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executor;
-import java.util.concurrent.FutureTask;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.pgregent.admin.Admin;
@@ -26,14 +18,12 @@ import org.pgregent.admin.model.OperationKind;
 import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.Result;
 import org.pgregent.config.ClientConfig;
-import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
 import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.console.Terminal;
-import org.pgregent.host.StateEntry;
 import org.pgregent.host.net.RestRequests;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -159,50 +149,14 @@ abstract class CtlCommand implements Callable<Integer> {
     }
 
     Cluster cluster(Optional<String> name) throws CtlException {
-        return connector().cluster(name, group);
+        if (overridesDcs() || group.isPresent()) {
+            return connector().cluster(name, group);
+        }
+        return connector().clusterOfLocalAgent(name);
     }
 
-    /**
-     * Returns the members for display. An agent with an embedded DCS server is asked first, because that is faster than
-     * a session with the DCS, and works without a quorum.
-     */
     ClusterState lastKnownState(Optional<String> name) throws CtlException {
-        ClientConfig config = connector().config();
-        if (config.embeddedHosts().isEmpty() || overridesDcs() || group.isPresent()) {
-            return cluster(name).state();
-        }
-        Map<String, Object> document =
-                config.stateDir().flatMap(CtlCommand::askLocalAgent).orElse(Map.of());
-        Optional<String> scope = name.or(config::scope);
-        if (scope.isEmpty() || !scope.get().equals(document.get("scope"))) {
-            return cluster(name).state();
-        }
-        if (document.containsKey("age")) {
-            terminal()
-                    .printError("Warning: the DCS has not answered for " + document.get("age")
-                            + " s, so these are the last known members. 'regentctl health' shows what is true now.");
-        }
-        return ClusterState.of(
-                String.valueOf(document.get("scope")),
-                Optional.empty(),
-                Optional.ofNullable(document.get("initialize")).map(Object::toString),
-                document);
-    }
-
-    private static Optional<Map<String, Object>> askLocalAgent(Path stateDir) {
-        FutureTask<byte[]> answer = new FutureTask<>(() -> {
-            try (SocketChannel agent =
-                    SocketChannel.open(UnixDomainSocketAddress.of(StateEntry.MEMBERS_SOCKET.in(stateDir)))) {
-                return Channels.newInputStream(agent).readNBytes(4 << 20);
-            }
-        });
-        THREADS.execute(answer);
-        try {
-            return Json.object(new String(answer.get(3, TimeUnit.SECONDS), StandardCharsets.UTF_8));
-        } catch (ExecutionException | TimeoutException | InterruptedException agentIsDown) {
-            answer.cancel(true);
-            return Optional.empty();
-        }
+        return cluster(name).lastKnownState(terminal()::printError);
     }
 
     /**

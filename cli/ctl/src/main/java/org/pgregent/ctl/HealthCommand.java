@@ -23,6 +23,7 @@ import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.config.ServerList;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.ctl.client.CtlException;
+import org.pgregent.host.ProcessorLoad;
 import org.pgregent.host.tls.CertificateDates;
 import org.pgregent.operations.health.Finding;
 import picocli.CommandLine.Command;
@@ -50,7 +51,7 @@ final class HealthCommand extends CtlCommand {
     private static final Duration TIMEOUT = Duration.ofSeconds(15);
 
     /** After this time, other agents are asked too, because the nearest may hang. */
-    private static final long HEAD_START_MILLIS = 700;
+    private static final Duration HEAD_START = Duration.ofMillis(700);
 
     private enum Output {
         text,
@@ -97,7 +98,7 @@ final class HealthCommand extends CtlCommand {
             Optional<String> nearest = nearestAgent(name);
             CompletableFuture<Void> first = askAll(nearest.stream().toList());
             CompletableFuture<Void> others = first.copy()
-                    .completeOnTimeout(null, HEAD_START_MILLIS, TimeUnit.MILLISECONDS)
+                    .completeOnTimeout(null, ProcessorLoad.stretch(HEAD_START).toMillis(), TimeUnit.MILLISECONDS)
                     .thenComposeAsync(any -> askAll(answer.isDone() ? List.of() : otherAgents(nearest)), THREADS);
             CompletableFuture.anyOf(answer, CompletableFuture.allOf(first, others))
                     .join();

@@ -3,12 +3,18 @@ package org.pgregent.ctl.client;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import org.pgregent.core.model.FailoverRequest;
 
 /** Access to one cluster, through the DCS or a member's REST API, which allows fewer operations. Nothing is cached. */
 public interface Cluster {
 
     ClusterState state() throws CtlException;
+
+    /** Returns the members for display. Without a quorum, they may be outdated, which a warning then says. */
+    default ClusterState lastKnownState(Consumer<String> warnings) throws CtlException {
+        return state();
+    }
 
     Optional<SharedConfig> config() throws CtlException;
 

@@ -69,6 +69,17 @@ public final class ClusterConnector implements AutoCloseable {
         return new DcsCluster(scope, group, dcs(), config.basePath(scope));
     }
 
+    /** Like {@link #cluster}, but prefers the agent that the configuration describes, if it embeds a DCS server. */
+    public Cluster clusterOfLocalAgent(Optional<String> named) throws CtlException {
+        Optional<String> scope = named.or(config::scope);
+        if (scope.isEmpty()
+                || config.embeddedHosts().isEmpty()
+                || config.stateDir().isEmpty()) {
+            return cluster(named, Optional.empty());
+        }
+        return new LocalAgentCluster(scope.get(), config.stateDir().get(), () -> cluster(named, Optional.empty()));
+    }
+
     Dcs dcs() throws CtlException {
         if (dcs.isEmpty()) {
             try {

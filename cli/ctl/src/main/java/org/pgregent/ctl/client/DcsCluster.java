@@ -19,6 +19,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
+import org.pgregent.host.ProcessorLoad;
 
 public final class DcsCluster implements Cluster {
 
@@ -48,7 +49,7 @@ public final class DcsCluster implements Cluster {
 
     private DcsSnapshot snapshot() throws CtlException {
         try {
-            DcsSnapshot snapshot = dcs.readAll(layout.base(), TIMEOUT);
+            DcsSnapshot snapshot = dcs.readAll(layout.base(), ProcessorLoad.stretch(TIMEOUT));
             refuseGroups(snapshot);
             return snapshot;
         } catch (DcsException e) {
@@ -117,7 +118,8 @@ public final class DcsCluster implements Cluster {
 
     private boolean put(String key, byte[] value, Expect expect) throws CtlException {
         try {
-            return dcs.put(key, value, expect, Optional.empty(), TIMEOUT).written();
+            return dcs.put(key, value, expect, Optional.empty(), ProcessorLoad.stretch(TIMEOUT))
+                    .written();
         } catch (DcsException e) {
             throw dcsError("write to", e);
         }
@@ -134,7 +136,7 @@ public final class DcsCluster implements Cluster {
                             key -> key.equals(layout.initialize()) ? 0 : key.equals(layout.leader()) ? 2 : 1))
                     .toList();
             for (String key : keys) {
-                dcs.delete(key, Expect.anything(), TIMEOUT);
+                dcs.delete(key, Expect.anything(), ProcessorLoad.stretch(TIMEOUT));
             }
             // Record that the cluster was removed on purpose. Otherwise the agents would assume that the DCS has lost
             // its data, and would keep their saved state of the cluster.

@@ -18,6 +18,7 @@ import javax.net.ssl.HttpsURLConnection;
 import javax.net.ssl.SSLContext;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.host.ProcessorLoad;
 import org.pgregent.host.net.HttpClients;
 import org.pgregent.host.net.RestRequests;
 import org.pgregent.host.tls.CertificateDates;
@@ -55,15 +56,15 @@ public final class HttpMemberApi implements MemberApi {
         try {
             URI address = URI.create(url);
             if (method.equals("GET") && url.matches("(?s)https?:.*") && address.getHost() != null) {
-                return get(address, timeout);
+                return get(address, ProcessorLoad.stretch(timeout));
             }
             request = RestRequests.withJson(method, address, body.map(Json::spaced), credentials(method, url));
         } catch (IllegalArgumentException e) {
             throw new CtlException("'" + url + "' is not a valid REST API URL: use a URL such as http://10.0.0.1:8008");
         }
         try {
-            HttpResponse<String> response =
-                    HttpClients.send(client(url.startsWith("https:")), request, BODY_MAX, timeout);
+            HttpResponse<String> response = HttpClients.send(
+                    client(url.startsWith("https:")), request, BODY_MAX, ProcessorLoad.stretch(timeout));
             return new Answer(response.statusCode(), response.body());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -138,7 +139,7 @@ public final class HttpMemberApi implements MemberApi {
 
     private static HttpClient client(SSLContext context) {
         return HttpClients.builder()
-                .connectTimeout(HANDSHAKE_TIMEOUT)
+                .connectTimeout(ProcessorLoad.stretch(HANDSHAKE_TIMEOUT))
                 .sslContext(context)
                 .build();
     }

@@ -5,6 +5,7 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import org.pgregent.host.ProcessorLoad;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,7 +51,9 @@ final class BackgroundCheck<T> {
         return run.get()
                 .copy()
                 .completeOnTimeout(
-                        unfinished, TIMEOUT.toNanos() - (System.nanoTime() - startNanos), TimeUnit.NANOSECONDS)
+                        unfinished,
+                        ProcessorLoad.stretch(TIMEOUT).toNanos() - (System.nanoTime() - startNanos),
+                        TimeUnit.NANOSECONDS)
                 .whenComplete((result, failure) -> last = Optional.ofNullable(result));
     }
 

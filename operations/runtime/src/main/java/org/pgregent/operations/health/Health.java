@@ -25,6 +25,7 @@ import org.pgregent.core.model.RecoveryView;
 import org.pgregent.core.model.Upstream;
 import org.pgregent.core.port.Clock;
 import org.pgregent.dcs.spi.Dcs;
+import org.pgregent.host.ProcessorLoad;
 import org.pgregent.pg.observe.CommitProbe;
 import org.pgregent.pg.observe.CommitProbe.State;
 import org.pgregent.pg.observe.Diagnostics;
@@ -82,9 +83,9 @@ public final class Health {
                         .withFindings(RecoveryChecks.returned(recoveries.get())),
                 NodeReport.failed("The checks on " + name + " did not finish", "Check its disks and its load"));
         this.commits = new BackgroundCheck<>(
-                () -> diagnostics.commits(board.last().map(cycle -> cycle.node().postgres()), QUERY_TIMEOUT),
+                () -> diagnostics.commits(board.last().map(cycle -> cycle.node().postgres()), queryTimeout()),
                 new CommitProbe.Result(State.HANGS));
-        this.dcsServers = new BackgroundCheck<>(() -> dcs.servers(QUERY_TIMEOUT), List.of());
+        this.dcsServers = new BackgroundCheck<>(() -> dcs.servers(queryTimeout()), List.of());
         board.onCycle(earlier::onCycle);
         board.onCycle(lastCommit::onCycle);
     }
@@ -152,9 +153,9 @@ public final class Health {
                 .flatMap(member -> member.asUpstream().stream())
                 .toList();
         return diagnostics
-                .walSender(QUERY_TIMEOUT)
+                .walSender(queryTimeout())
                 .filter(sender -> asked.stream().noneMatch(sender::hasAddressOf))
-                .filter(sender -> diagnostics.stateOf(sender, QUERY_TIMEOUT).equals(Optional.of(State.COMMITS)))
+                .filter(sender -> diagnostics.stateOf(sender, queryTimeout()).equals(Optional.of(State.COMMITS)))
                 .map(Upstream::name);
     }
 
@@ -255,7 +256,7 @@ public final class Health {
 
     /** The result is empty if the agent does not answer. */
     private CompletableFuture<Optional<NodeReport>> ask(NodeName member, String apiUrl) {
-        return get.apply(apiUrl.replaceFirst("/patroni/?$", "") + NODE_PATH, MEMBER_TIMEOUT)
+        return get.apply(apiUrl.replaceFirst("/patroni/?$", "") + NODE_PATH, memberTimeout())
                 .thenApply(response -> Optional.of(parseReport(member, response)))
                 .exceptionally(failure -> CertificateChecks.afterFailedRequest(member, failure));
     }
@@ -282,15 +283,18 @@ public final class Health {
             MemberView member, CompletableFuture<Optional<NodeReport>> agent) {
         CompletableFuture<Optional<State>> reported = agent.copy()
                 .completeOnTimeout(
-                        Optional.empty(), MEMBER_TIMEOUT.minus(QUERY_TIMEOUT).toMillis(), TimeUnit.MILLISECONDS)
+                        Optional.empty(),
+                        ProcessorLoad.stretch(MEMBER_TIMEOUT.minus(QUERY_TIMEOUT))
+                                .toMillis(),
+                        TimeUnit.MILLISECONDS)
                 .thenApply(report -> report.flatMap(NodeReport::commits));
         CompletableFuture<Optional<State>> queried = reported.thenApplyAsync(
                         state -> state.or(() -> stateWithoutReport(member)), BackgroundCheck.THREADS)
-                .completeOnTimeout(Optional.of(State.STOPPED), MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+                .completeOnTimeout(Optional.of(State.STOPPED), memberTimeout().toMillis(), TimeUnit.MILLISECONDS);
         // A primary whose WAL keeps arriving here is running, even if this agent cannot connect to it.
         CompletableFuture<Boolean> sendsWal = reported.thenApplyAsync(
                         state -> state.isEmpty() && isPrimaryThatSendsWal(member), BackgroundCheck.THREADS)
-                .completeOnTimeout(false, MEMBER_TIMEOUT.toMillis(), TimeUnit.MILLISECONDS);
+                .completeOnTimeout(false, memberTimeout().toMillis(), TimeUnit.MILLISECONDS);
         return queried.thenCombine(sendsWal, (state, sends) -> sends ? Optional.of(State.COMMITS) : state);
     }
 
@@ -301,7 +305,7 @@ public final class Health {
      */
     private Optional<State> stateWithoutReport(MemberView member) {
         if (member.asUpstream().isPresent()) {
-            return diagnostics.stateOf(member.asUpstream().get(), QUERY_TIMEOUT);
+            return diagnostics.stateOf(member.asUpstream().get(), queryTimeout());
         }
         return member.apiUrl()
                 .flatMap(this::publicStatus)
@@ -314,7 +318,7 @@ public final class Health {
     }
 
     private Optional<Map<String, Object>> publicStatus(String apiUrl) {
-        return get.apply(apiUrl, QUERY_TIMEOUT)
+        return get.apply(apiUrl, queryTimeout())
                 .thenApply(response -> Json.object(response.body()))
                 .exceptionally(noAnswer -> Optional.empty())
                 .join();
@@ -324,6 +328,14 @@ public final class Health {
         Optional<Upstream> server = member.asUpstream();
         return member.reportsPrimary()
                 && server.isPresent()
-                && diagnostics.receivesWalFrom(server.get(), QUERY_TIMEOUT);
+                && diagnostics.receivesWalFrom(server.get(), queryTimeout());
+    }
+
+    private static Duration queryTimeout() {
+        return ProcessorLoad.stretch(QUERY_TIMEOUT);
+    }
+
+    private static Duration memberTimeout() {
+        return ProcessorLoad.stretch(MEMBER_TIMEOUT);
     }
 }

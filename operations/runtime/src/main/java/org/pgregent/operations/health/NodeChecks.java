@@ -28,6 +28,7 @@ import org.pgregent.core.model.PostgresView;
 import org.pgregent.core.model.PostgresView.Slot;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.DiskSpace;
+import org.pgregent.host.ProcessorLoad;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.health.NodeReport.Fact;
@@ -148,7 +149,7 @@ public final class NodeChecks {
         findings.addAll(slots(name, cycle.node().postgres()));
         findings.addAll(disconnected(cycle));
         try {
-            Diagnostics.Server server = diagnostics.server(TIMEOUT);
+            Diagnostics.Server server = diagnostics.server(ProcessorLoad.stretch(TIMEOUT));
             archive(name, server).ifPresent(findings::add);
             replay(name, cycle, server.delaysReplay()).ifPresent(findings::add);
             server.untrustedPlugins()
