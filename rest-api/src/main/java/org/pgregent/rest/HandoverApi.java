@@ -19,6 +19,7 @@ import org.pgregent.core.model.DrainKey;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.Floors.Floor;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.PeerAnswers.PeerAnswer;
@@ -212,6 +213,10 @@ public final class HandoverApi {
         Set<String> synced = cluster.sync().map(sync -> sync.value().voters()).orElseGet(TreeSet::new);
         if (request.candidate().isPresent()) {
             String candidate = request.candidate().get();
+            refuseIf(
+                    kind == Kind.SWITCHOVER && MaintenanceMarks.in(cluster).has(candidate),
+                    412,
+                    notPossible + candidate + " is in maintenance");
             refuseIf(
                     kind == Kind.SWITCHOVER && synchronous && !synced.contains(candidate),
                     412,

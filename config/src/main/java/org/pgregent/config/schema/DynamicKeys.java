@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.List;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.FlagKey;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.NumberKey;
 import org.pgregent.pg.config.PgBouncerVersion;
 import org.pgregent.pg.config.PoolerSettings;
@@ -75,6 +76,10 @@ final class DynamicKeys {
                 flag(
                         FlagKey.PAUSE.path(),
                         "maintenance mode: the agents monitor PostgreSQL but perform no automatic failover"),
+                key(
+                        Kind.MAP,
+                        MaintenanceMarks.KEY,
+                        "the machines that may be rebooted; written by `regentctl maintenance`"),
                 text(NumberKey.MEMBER_SLOTS_TTL.path(), "how long the replication slot of an absent member is retained")
                         .withDefault(NumberKey.MEMBER_SLOTS_TTL.fallback() / 60 + "min"),
                 key(

@@ -20,6 +20,7 @@ import org.pgregent.core.decide.Rule;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.PostgresView;
@@ -330,7 +331,13 @@ public final class Agent implements AutoCloseable {
         boolean mayDrain = exiting
                 || memory.handover().stop().isPresent()
                 || memory.restart().underWay().isPresent();
-        return nodeReader.read(timeout, settings, executor.claim(), exiting, forDecision && mayDrain && !stopping);
+        return nodeReader.read(
+                timeout,
+                settings,
+                MaintenanceMarks.in(config),
+                executor.claim(),
+                exiting,
+                forDecision && mayDrain && !stopping);
     }
 
     private ClusterView renewAndRead() {

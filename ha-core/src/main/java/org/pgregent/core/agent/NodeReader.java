@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.GenerationView;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.NodeView;
 import org.pgregent.core.model.PeerAnswers;
 import org.pgregent.core.model.PostgresView;
@@ -68,6 +69,7 @@ final class NodeReader {
     NodeView read(
             Duration timeout,
             Settings settings,
+            MaintenanceMarks marks,
             Optional<String> claim,
             boolean shutdownRequested,
             boolean withSessions) {
@@ -80,7 +82,7 @@ final class NodeReader {
         LocalNode current = local.get();
         return new NodeView(
                 current.name(),
-                current.tags(),
+                marks.appliedTo(current.name(), current.tags()),
                 bootstrap(current),
                 pg,
                 lease.view(settings),

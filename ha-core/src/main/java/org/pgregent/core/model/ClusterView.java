@@ -241,6 +241,11 @@ public record ClusterView(
         return slots;
     }
 
+    /** Returns the content of the /config key, which is empty if the key is missing. */
+    public DynamicConfig dynamicConfig() {
+        return config.map(Versioned::value).orElse(new DynamicConfig(Map.of()));
+    }
+
     public boolean isStandbyCluster() {
         return config.flatMap(key -> StandbyCluster.of(key.value())).isPresent();
     }

@@ -46,6 +46,23 @@ public record Tags(Map<String, Object> all) {
         return new Tags(more);
     }
 
+    /**
+     * Returns the tags of a node that may be rebooted. It gets no reads, and loses an election against an equal
+     * standby. It can still be promoted, so that the cluster is never left without a primary.
+     */
+    Tags withMaintenance() {
+        Map<String, Object> more = new LinkedHashMap<>(all);
+        more.put(MaintenanceMarks.KEY, true);
+        more.put(FlagKey.NOLOADBALANCE.name(), true);
+        more.put(FlagKey.NOFAILOVER.name(), noFailover());
+        more.put(NumberKey.FAILOVER_PRIORITY.name(), 0);
+        return new Tags(more);
+    }
+
+    public boolean inMaintenance() {
+        return Boolean.TRUE.equals(all.get(MaintenanceMarks.KEY));
+    }
+
     public boolean noLoadBalance() {
         return FlagKey.NOLOADBALANCE.in(all);
     }

@@ -41,6 +41,7 @@ final class Successor {
                 .filter(m -> !m.name().equals(s.me())
                         && m.apiUrl().isPresent()
                         && !m.tags().noFailover())
+                .filter(m -> !request.isSwitchover() || !m.tags().inMaintenance())
                 .map(MemberView::name)
                 .filter(name -> request.candidate().isEmpty() || request.names(name))
                 .filter(name -> s.syncAdmits(name) || (request.names(name) && !request.isSwitchover()))

@@ -31,9 +31,12 @@ public final class SyncStandbySelector {
                 .sorted(bestFirst(s, sync))
                 .toList();
         // Quorum mode uses all eligible standbys, but those tagged nofailover only to reach synchronous_node_count: if
-        // only nofailover standbys had confirmed a commit, no node could be promoted.
+        // only nofailover standbys had confirmed a commit, no node could be promoted. The same holds for a standby
+        // in maintenance, which may be rebooted at any time.
         Stream<MemberView> quorum = ranked.stream()
-                .filter(member -> settings.isQuorum() && !member.tags().noFailover());
+                .filter(member -> settings.isQuorum()
+                        && !member.tags().noFailover()
+                        && !member.tags().inMaintenance());
         NavigableSet<String> chosen =
                 StandbyNames.setOf(Stream.concat(ranked.stream().limit(settings.nodeCount()), quorum)
                         .map(member -> member.name().value()));
@@ -99,6 +102,7 @@ public final class SyncStandbySelector {
         return Comparator.comparing((MemberView member) ->
                         s.memory().sync().silent().sinceSilent(member.name().value(), s.now()))
                 .thenComparing(member -> !member.tags().noFailover())
+                .thenComparing(member -> !member.tags().inMaintenance())
                 .thenComparing(member -> member.tags().syncPriority())
                 .thenComparing(member -> sync.isVoter(member.name()))
                 .thenComparing(member -> named.contains(member.name().value()))
