@@ -6,6 +6,7 @@ import static org.pgregent.config.schema.Key.text;
 
 import java.util.ArrayList;
 import java.util.List;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.FlagKey;
 import org.pgregent.core.model.MaintenanceMarks;
@@ -80,6 +81,7 @@ final class DynamicKeys {
                         Kind.MAP,
                         MaintenanceMarks.KEY,
                         "the machines that may be rebooted; written by `regentctl maintenance`"),
+                key(Kind.MAP, AgentRestart.KEY, "present while `regentctl restart --agents` runs"),
                 text(NumberKey.MEMBER_SLOTS_TTL.path(), "how long the replication slot of an absent member is retained")
                         .withDefault(NumberKey.MEMBER_SLOTS_TTL.fallback() / 60 + "min"),
                 key(

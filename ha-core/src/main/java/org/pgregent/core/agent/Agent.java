@@ -17,6 +17,7 @@ import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.GuardDeadline;
 import org.pgregent.core.decide.Memory;
 import org.pgregent.core.decide.Rule;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.GenerationView;
@@ -84,6 +85,7 @@ public final class Agent implements AutoCloseable {
     private final FailsafeKeeper failsafe;
     private final Watch watch;
     private volatile boolean shutdownRequested;
+    private volatile Optional<String> restartableProcess = Optional.empty();
     private volatile LocalNode local;
     private volatile boolean localChanged;
     private DynamicConfig config;
@@ -200,6 +202,22 @@ public final class Agent implements AutoCloseable {
     public void requestShutdown() {
         shutdownRequested = true;
         ports.waker().run();
+    }
+
+    /** Lets an {@link AgentRestart} that names this process ID make the agent exit. */
+    public void allowRestart(String process) {
+        restartableProcess = Optional.of(process);
+    }
+
+    /**
+     * Whether the agent exits in order to be started again. This requires a pause, in which a shutdown leaves
+     * PostgreSQL running. Only the HA loop's thread may call this.
+     */
+    public boolean isToldToRestart() {
+        return settings.paused()
+                && AgentRestart.in(config)
+                        .flatMap(restart -> restartableProcess.filter(restart::tellsToExit))
+                        .isPresent();
     }
 
     /** Applies reloaded tags and local {@code postgresql} overrides from the next HA cycle on. Thread-safe. */
@@ -324,7 +342,7 @@ public final class Agent implements AutoCloseable {
     }
 
     private NodeView readNode(Duration timeout, boolean forDecision) {
-        boolean exiting = shutdownRequested;
+        boolean exiting = shutdownRequested || isToldToRestart();
         boolean stopping = tasks.view()
                 .filter(task -> task.isRunning() && !task.kind().keepsPostgresRunning())
                 .isPresent();
@@ -424,7 +442,8 @@ public final class Agent implements AutoCloseable {
     }
 
     private static Settings settingsOf(DynamicConfig config, LocalNode local) {
-        return Settings.from(config.withLocal(local.postgresql()), local.shortestTtl());
+        return Settings.from(
+                AgentRestart.seenBy(local.name(), config).withLocal(local.postgresql()), local.shortestTtl());
     }
 
     private void readSettings(ClusterView cluster) {
