@@ -23,6 +23,8 @@ public enum PgVersions {
     SSLPASSWORD(13),
     CHANNEL_BINDING(13),
     SSLCRLDIR(14),
+    /** A number of bytes can be added to a pg_lsn, or subtracted from it. */
+    LSN_ARITHMETIC(14),
     RESTORE_COMMAND_RELOADABLE(14),
     /** password_encryption defaults to scram-sha-256. */
     SCRAM_BY_DEFAULT(14),

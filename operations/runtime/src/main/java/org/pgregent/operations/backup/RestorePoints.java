@@ -8,6 +8,7 @@ import org.pgregent.admin.protocol.PeerEndpoints.ArchiveBacklog;
 import org.pgregent.admin.protocol.PeerEndpoints.RestorePoint;
 import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.Deadline;
+import org.pgregent.pg.process.PgVersions;
 import org.pgregent.pg.sql.LocalSql;
 
 /** The primary's part in waiting until its WAL is in the repository. The methods block. */
@@ -27,7 +28,10 @@ record RestorePoints(LocalSql sql, Repository repository, ArchiveKeeper archive)
         return sql.runLong("creating a restore point", Deadline.in(TIMEOUT), statement -> {
             statement.execute("SELECT txid_current(), pg_create_restore_point('" + name + "')");
             // The position is that of the next segment if another session has just switched.
-            return new RestorePoint(name, LocalSql.text(statement, "SELECT pg_walfile_name(pg_switch_wal() - 1)"));
+            // PostgreSQL 13 cannot subtract from it, but its pg_walfile_name chooses the earlier segment by itself.
+            int major = statement.getConnection().getMetaData().getDatabaseMajorVersion();
+            String position = PgVersions.LSN_ARITHMETIC.isIn(major) ? "pg_switch_wal() - 1" : "pg_switch_wal()";
+            return new RestorePoint(name, LocalSql.text(statement, "SELECT pg_walfile_name(" + position + ")"));
         });
     }
 
