@@ -138,8 +138,9 @@ public final class HttpPeers implements Peers {
 
     @Override
     public void query(List<Peer> peers, Duration timeout, Consumer<List<PeerAnswer>> done) {
-        List<CompletableFuture<PeerAnswer>> answers =
-                peers.stream().map(peer -> query(peer, timeout)).toList();
+        List<CompletableFuture<PeerAnswer>> answers = peers.stream()
+                .map(peer -> query(peer, timeout, peers.size() == 1))
+                .toList();
         CompletableFuture.allOf(answers.toArray(CompletableFuture[]::new))
                 .thenRun(() -> done.accept(
                         answers.stream().map(CompletableFuture::join).toList()));
@@ -166,9 +167,9 @@ public final class HttpPeers implements Peers {
         lastRequest = request;
     }
 
-    private CompletableFuture<PeerAnswer> query(Peer peer, Duration timeout) {
+    private CompletableFuture<PeerAnswer> query(Peer peer, Duration timeout, boolean alone) {
         return get(peer.apiUrl(), timeout)
-                .thenApply(response -> logAndParse(peer, response))
+                .thenApply(response -> logAndParse(peer, response, alone))
                 .exceptionally(failure -> {
                     LOG.info("Request failed to {}: GET {} ({})", peer.name(), peer.apiUrl(), reason(failure));
                     return PeerAnswer.unreachable(peer.name());
@@ -231,11 +232,11 @@ public final class HttpPeers implements Peers {
         return body.substring(0, Math.min(body.length(), LOGGED_MAX)).replace('\n', ' ');
     }
 
-    private static PeerAnswer logAndParse(Peer peer, HttpResponse<String> response) {
+    private static PeerAnswer logAndParse(Peer peer, HttpResponse<String> response, boolean alone) {
         String body = response.body();
         PeerAnswer answer = parse(peer, body);
-        // A standby queries its primary whenever the writes pause. An election that finds a primary logs that itself.
-        LOG.atLevel(answer.writable() ? Level.DEBUG : Level.INFO)
+        // A standby queries its primary alone whenever the writes pause, which must not fill the log.
+        LOG.atLevel(alone && answer.writable() ? Level.DEBUG : Level.INFO)
                 .log("Got response from {} {}: {}", peer.name(), peer.apiUrl(), loggable(body));
         return answer;
     }
