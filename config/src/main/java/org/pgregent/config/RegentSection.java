@@ -1,6 +1,8 @@
 package org.pgregent.config;
 
 import java.io.IOException;
+import java.net.URI;
+import java.net.http.HttpRequest;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
@@ -16,7 +18,12 @@ import org.pgregent.pg.config.PoolerConfig;
 
 /** The {@code regent} section, which Patroni ignores. {@code minimumTtl} is the lowest ttl this node accepts. */
 public record RegentSection(
-        Path stateDir, Duration minimumTtl, Optional<String> user, PoolerConfig.Drain drain, Optional<Path> pgbouncer) {
+        Path stateDir,
+        Duration minimumTtl,
+        Optional<String> user,
+        PoolerConfig.Drain drain,
+        Optional<Path> pgbouncer,
+        Optional<URI> webhook) {
 
     static RegentSection read(Section section, Path dataDir) {
         Path stateDir = section.path("state_dir").orElse(StateDirectory.defaultFor(dataDir));
@@ -33,7 +40,24 @@ public record RegentSection(
                         section.items("poolers").stream()
                                 .flatMap(item -> pooler(item).stream())
                                 .toList()),
-                section.path("pgbouncer"));
+                section.path("pgbouncer"),
+                webhook(section));
+    }
+
+    private static Optional<URI> webhook(Section section) {
+        try {
+            return section.text("webhook")
+                    .map(url -> HttpRequest.newBuilder(URI.create(url)).build().uri());
+        } catch (IllegalArgumentException quotesTheUrl) {
+            section.problem("webhook", "is not a valid URL", "use one such as https://alerts.example.com/hook");
+            return Optional.empty();
+        }
+    }
+
+    /** Omits the webhook, whose URL is a secret. */
+    @Override
+    public String toString() {
+        return "regent section with the state directory " + stateDir;
     }
 
     private static Duration drainTimeout(Section section) {

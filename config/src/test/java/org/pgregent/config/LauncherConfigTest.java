@@ -158,6 +158,7 @@ class LauncherConfigTest {
                         Duration.ofSeconds(6),
                         Optional.of("pg"),
                         new PoolerConfig.Drain(Duration.ofSeconds(2), List.of()),
+                        Optional.empty(),
                         Optional.empty()));
         PgConfig postgres = config.postgres();
         assertThat(postgres.network().listen()).containsExactly("127.0.0.1", "10.0.0.1");

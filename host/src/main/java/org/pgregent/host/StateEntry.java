@@ -24,6 +24,8 @@ public enum StateEntry {
     MEMBERS_SOCKET("members.socket"),
     /** The causes of the past leader changes. */
     LEADER_CHANGES("leader-changes.json"),
+    /** The recent events of the whole cluster. */
+    EVENTS("events.json"),
     /** The standard output of PostgreSQL. */
     SERVER_LOG("postmaster.log"),
     /** The password file, if the user's home directory is not writable. */

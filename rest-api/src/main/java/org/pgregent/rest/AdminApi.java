@@ -27,7 +27,7 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
     /**
      * Runs a request and blocks until its handler returns. The client must already be authorized as an administrator.
      */
-    Reply answer(String method, String path, Map<String, String> query, ChangeApi.Body body)
+    Reply answer(String method, String path, Map<String, String> query, Caller caller, ChangeApi.Body body)
             throws InterruptedException {
         try {
             for (Endpoint<?, ?> endpoint : handlers.endpoints()) {
@@ -35,7 +35,7 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
                         .matcher(path);
                 if (endpoint.method().name().equals(method) && match.matches()) {
                     Optional<String> id = match.groupCount() == 0 ? Optional.empty() : Optional.of(match.group(1));
-                    return answer(endpoint, id, new TreeMap<>(query), body);
+                    return answer(endpoint, id, new TreeMap<>(query), caller, body);
                 }
             }
             throw new RefusedException(
@@ -47,7 +47,11 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
     }
 
     private <Q extends Record, R extends Record> Reply answer(
-            Endpoint<Q, R> endpoint, Optional<String> idInPath, Map<String, String> query, ChangeApi.Body body)
+            Endpoint<Q, R> endpoint,
+            Optional<String> idInPath,
+            Map<String, String> query,
+            Caller caller,
+            ChangeApi.Body body)
             throws AdminException, InterruptedException {
         if (endpoint.access() == Endpoint.Access.AUTHENTICATED && !access.requiresAuthentication()) {
             throw new RefusedException(
@@ -60,9 +64,13 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
         }
         Optional<String> id =
                 endpoint.startsOperation() ? Optional.ofNullable(query.remove(Call.ID_PARAMETER)) : Optional.empty();
+        // The sender's address is always named, because anybody could claim to forward a request.
+        String sender = Optional.ofNullable(query.remove(Call.CALLER_PARAMETER))
+                .map(first -> HandoverApi.printable(first) + " through " + caller)
+                .orElseGet(caller::description);
         Call<Q> call;
         try {
-            call = new Call<>(request(endpoint, idInPath, query, body), id, only);
+            call = new Call<>(request(endpoint, idInPath, query, body), id, only, Optional.of(sender));
         } catch (IOException | IllegalArgumentException e) {
             throw new RefusedException(Reason.INVALID, String.valueOf(e.getMessage()));
         }

@@ -28,10 +28,12 @@ import org.eclipse.jetty.server.Response;
 import org.eclipse.jetty.util.Callback;
 import org.pgregent.admin.protocol.Call;
 import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.Endpoints;
 import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.config.RestConfig;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.host.net.RateLimit;
+import org.pgregent.host.net.RestRequests;
 import org.pgregent.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -42,6 +44,14 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
 
     private static final Logger LOG = LoggerFactory.getLogger(ApiHandler.class);
     private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
+
+    /** The actions of the administration API that are served while a new agent waits for the DCS. */
+    private static final Set<String> WITHOUT_DCS =
+            Set.of(Endpoints.EVENTS.path(), PeerEndpoints.READ_EVENTS.path(), PeerEndpoints.ANNOUNCE_EVENTS.path());
+
+    /** These requests change nothing, and would fill the log. */
+    private static final Set<String> FREQUENT = Set.of(
+            PeerEndpoints.NEW_DATA.path(), PeerEndpoints.READ_EVENTS.path(), PeerEndpoints.ANNOUNCE_EVENTS.path());
 
     private static final String ALLOWS_ORIGIN = "Access-Control-Allow-Origin";
     private static final Pattern LEADING_SLASHES = Pattern.compile("^/+");
@@ -117,7 +127,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         return new Caller(
                 from,
                 Optional.ofNullable(request.getHeaders().get(HttpHeader.AUTHORIZATION)),
-                certificates != null && certificates.length > 0);
+                certificates != null && certificates.length > 0,
+                Optional.ofNullable(request.getHeaders().get(RestRequests.USER_HEADER)));
     }
 
     @Override
@@ -131,7 +142,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         if (request.getMethod().equals("GET") && exchange.path().equals("/") && isFromBrowser(request)) {
             exchange.answer(StatusPage::redirect);
         } else if (onlyFailsafe
-                && route.filter(known -> known.lane.isAlwaysOpen()).isEmpty()) {
+                && route.filter(known -> known.lane.isAlwaysOpen()).isEmpty()
+                && !WITHOUT_DCS.contains(exchange.path())) {
             exchange.answer(() -> Reply.text(503, "the agent is waiting for the DCS"));
         } else {
             // Check access before using a worker thread, so that unauthorized clients cannot occupy the workers.
@@ -168,7 +180,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         Map<String, String> query = RestApi.query(exchange.request.getHttpURI().getQuery());
         exchange.request.addIdleTimeoutListener(timeout -> false);
         exchange.answerOn(query.containsKey(Call.ONLY_PARAMETER) ? peers : admin, () -> api.admin()
-                .answer(exchange.request.getMethod(), exchange.path(), query, exchange::body));
+                .answer(exchange.request.getMethod(), exchange.path(), query, exchange.caller, exchange::body));
     }
 
     /** Browsers send this header when they open a page. Accept is no evidence: some health checks also ask for HTML. */
@@ -304,8 +316,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
             if (rejected) {
                 return rejections.tryAcquire(caller.from()) ? Level.INFO : Level.DEBUG;
             }
-            boolean isOneOfMany = path().equals(PeerEndpoints.NEW_DATA.path());
-            return changes && !isOneOfMany ? Level.INFO : Level.DEBUG;
+            return changes && !FREQUENT.contains(path()) ? Level.INFO : Level.DEBUG;
         }
 
         Optional<String> body() throws IOException {

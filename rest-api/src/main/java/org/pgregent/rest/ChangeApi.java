@@ -2,10 +2,12 @@ package org.pgregent.rest;
 
 import java.io.IOException;
 import java.net.InetAddress;
+import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.operations.dispatch.Audit;
 import org.pgregent.rest.RestApi.Reply;
 
 /** Authorizes, validates and dispatches the REST requests that modify state. */
@@ -21,12 +23,29 @@ final class ChangeApi {
     /** The requests whose body is optional. Other requests that have a body need a non-empty JSON object. */
     private static final Set<Route> BODY_OPTIONAL = Set.of(Route.RESTART, Route.REINITIALIZE);
 
+    /** The requests that become events. {@link ConfigApi} records its own, with the difference. */
+    private static final Set<Route> RECORDED = Set.of(
+            Route.SWITCHOVER,
+            Route.CANCEL_SWITCHOVER,
+            Route.FAILOVER,
+            Route.RESTART,
+            Route.CANCEL_RESTART,
+            Route.REINITIALIZE,
+            Route.RELOAD);
+
+    private final Audit audit;
     private final AccessControl access;
     private final HandoverApi handovers;
     private final ConfigApi configuration;
     private final OperationsApi operations;
 
-    ChangeApi(AccessControl access, HandoverApi handovers, ConfigApi configuration, OperationsApi operations) {
+    ChangeApi(
+            AccessControl access,
+            HandoverApi handovers,
+            ConfigApi configuration,
+            OperationsApi operations,
+            Audit audit) {
+        this.audit = audit;
         this.operations = operations;
         this.access = access;
         this.handovers = handovers;
@@ -50,7 +69,7 @@ final class ChangeApi {
         }
         Route endpoint = route.get();
         if (WITHOUT_BODY.contains(endpoint)) {
-            return run(endpoint, Map.of());
+            return runAndRecord(endpoint, Map.of(), caller);
         }
         boolean optional = BODY_OPTIONAL.contains(endpoint);
         Optional<String> text = body.read();
@@ -61,10 +80,23 @@ final class ChangeApi {
             return Reply.page(411, "Length Required");
         }
         Optional<Map<String, Object>> fields = Json.object(text.get()).filter(object -> optional || !object.isEmpty());
-        return fields.isEmpty() ? Reply.page(400, "Bad Request") : run(endpoint, fields.get());
+        return fields.isEmpty() ? Reply.page(400, "Bad Request") : runAndRecord(endpoint, fields.get(), caller);
     }
 
-    private Reply run(Route route, Map<String, Object> fields) throws InterruptedException {
+    private Reply runAndRecord(Route route, Map<String, Object> fields, Caller caller) throws InterruptedException {
+        long began = System.nanoTime();
+        Reply reply = run(route, fields, caller);
+        if (RECORDED.contains(route)) {
+            audit.request(
+                    route.method + " " + route.path,
+                    reply.status(),
+                    Duration.ofNanos(System.nanoTime() - began),
+                    caller.description());
+        }
+        return reply;
+    }
+
+    private Reply run(Route route, Map<String, Object> fields, Caller caller) throws InterruptedException {
         return switch (route) {
             case SWITCHOVER -> handovers.submit("switchover", fields);
             case FAILOVER -> handovers.submit("failover", fields);
@@ -73,8 +105,8 @@ final class ChangeApi {
             case CANCEL_RESTART -> operations.cancelRestart();
             case REINITIALIZE -> operations.reinitialize(fields);
             case RELOAD -> operations.reload();
-            case PATCH_CONFIG -> configuration.patch(fields, access.requiresAuthentication());
-            case PUT_CONFIG -> configuration.put(fields, access.requiresAuthentication());
+            case PATCH_CONFIG -> configuration.patch(fields, access.requiresAuthentication(), caller.description());
+            case PUT_CONFIG -> configuration.put(fields, access.requiresAuthentication(), caller.description());
             case FAILSAFE -> operations.failsafe(fields);
             case SIGTERM -> Reply.text(202, "shutdown scheduled");
             case CITUS, MPP -> Reply.text(200, "OK");

@@ -1,7 +1,6 @@
 package org.pgregent.rest;
 
 import java.time.Duration;
-import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -17,6 +16,8 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
+import org.pgregent.dcs.spi.WriteResult;
+import org.pgregent.operations.dispatch.Audit;
 import org.pgregent.rest.RestApi.Reply;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,18 +32,25 @@ public final class ConfigApi {
     private final ClusterLayout layout;
     private final Duration shortestTtl;
     private final Runnable waker;
+    private final Audit audit;
 
     public ConfigApi(
-            Dcs dcs, Supplier<Duration> retryTimeout, ClusterLayout layout, Duration shortestTtl, Runnable waker) {
+            Dcs dcs,
+            Supplier<Duration> retryTimeout,
+            ClusterLayout layout,
+            Duration shortestTtl,
+            Runnable waker,
+            Audit audit) {
         this.dcs = dcs;
         this.retryTimeout = retryTimeout;
         this.layout = layout;
         this.shortestTtl = shortestTtl;
         this.waker = waker;
+        this.audit = audit;
     }
 
     /** Merges the change into the dynamic configuration. */
-    Reply patch(Map<String, Object> change, boolean authenticated) {
+    Reply patch(Map<String, Object> change, boolean authenticated, String caller) {
         Optional<Versioned<DynamicConfig>> before;
         try {
             before = read().filter(config -> !config.value().document().isEmpty());
@@ -61,7 +69,7 @@ public final class ConfigApi {
             return refusal.get();
         }
         try {
-            if (!write(after, Expect.at(new Version(before.get().version())))) {
+            if (!write(before, after, caller, Expect.at(new Version(before.get().version())))) {
                 return Reply.text(409, "the configuration was modified concurrently; review it and try again");
             }
         } catch (DcsException e) {
@@ -73,7 +81,7 @@ public final class ConfigApi {
     }
 
     /** Replaces the whole configuration unconditionally. */
-    Reply put(Map<String, Object> document, boolean authenticated) {
+    Reply put(Map<String, Object> document, boolean authenticated, String caller) {
         DynamicConfig after = new DynamicConfig(document);
         try {
             Optional<Versioned<DynamicConfig>> before = read();
@@ -82,7 +90,7 @@ public final class ConfigApi {
                 return refusal.get();
             }
             boolean same = before.map(Versioned::value).equals(Optional.of(after));
-            if (!same && write(after, Expect.anything())) {
+            if (!same && write(before, after, caller, Expect.anything())) {
                 logChange(after);
             }
         } catch (DcsException e) {
@@ -117,14 +125,17 @@ public final class ConfigApi {
         return view.config();
     }
 
-    private boolean write(DynamicConfig config, Expect expect) throws DcsException {
-        return dcs.put(
-                        layout.config(),
-                        layout.renderObject(new LinkedHashMap<>(config.document())),
-                        expect,
-                        Optional.empty(),
-                        retryTimeout.get())
-                .written();
+    private boolean write(Optional<Versioned<DynamicConfig>> before, DynamicConfig after, String caller, Expect expect)
+            throws DcsException {
+        WriteResult result = dcs.put(
+                layout.config(), layout.renderObject(after.document()), expect, Optional.empty(), retryTimeout.get());
+        if (result instanceof WriteResult.Written written) {
+            audit.configChange(
+                    before.map(Versioned::value).orElse(new DynamicConfig(Map.of())),
+                    new Versioned<>(after, written.version().token()),
+                    Optional.of(caller));
+        }
+        return result.written();
     }
 
     private static Reply dcsFailure(String what, DcsException e, int status) {

@@ -39,6 +39,7 @@ public final class LeaderChangeCauses {
     private final LeaderChangeTimings timings;
     private final NavigableMap<Long, Object> byTimeline = new ConcurrentSkipListMap<>();
     private CompletableFuture<Void> saved = CompletableFuture.completedFuture(null);
+    private Optional<String> lastCause = Optional.empty();
     private Optional<MemberView> leader = Optional.empty();
     private Optional<Timeline> timeline = Optional.empty();
     private Optional<Timeline> awaitingPhases = Optional.empty();
@@ -65,9 +66,17 @@ public final class LeaderChangeCauses {
         return new TreeMap<>(byTimeline);
     }
 
-    public void onCycle(Cycle cycle) {
+    /** Returns the leader change that this cycle has completed, if any. */
+    Optional<LeaderChange> onCycle(Cycle cycle) {
         recordCause(cycle);
-        timings.onCycle(cycle).ifPresent(this::recordPhases);
+        Optional<LeaderChange> completed = timings.onCycle(cycle);
+        completed.ifPresent(this::recordPhases);
+        return completed;
+    }
+
+    /** Only the HA loop's thread may call this. */
+    Optional<String> lastCause() {
+        return lastCause;
     }
 
     private void recordPhases(LeaderChange change) {
@@ -131,6 +140,7 @@ public final class LeaderChangeCauses {
         byTimeline.put(timeline.orElseThrow().number(), Map.of("cause", cause, "leader", wasLeader));
         leader = Optional.empty();
         awaitingPhases = timeline;
+        lastCause = Optional.of(cause);
         if (byTimeline.size() > ENTRIES_MAX) {
             byTimeline.pollFirstEntry();
         }

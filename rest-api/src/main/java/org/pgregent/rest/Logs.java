@@ -53,6 +53,14 @@ public final class Logs {
         };
     }
 
+    static String nameOf(Map<String, ?> query) {
+        return switch (String.valueOf(query.get("of"))) {
+            case "postgres" -> "log of PostgreSQL";
+            case "pooler" -> "log of the pooler";
+            default -> "log of the agent";
+        };
+    }
+
     private static synchronized Map<String, Object> ofAgent(String cursor) {
         long seen = position(cursor, THIS_PROCESS) - (count - RECENT.size());
         return Map.of("lines", RECENT.stream().skip(Math.max(0, seen)).toList(), "cursor", THIS_PROCESS + "." + count);

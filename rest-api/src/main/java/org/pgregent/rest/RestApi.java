@@ -29,6 +29,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.host.ProcessorLoad;
 import org.pgregent.host.tls.PemFile;
+import org.pgregent.operations.dispatch.Audit;
 import org.pgregent.operations.dispatch.Handlers;
 import org.pgregent.operations.health.Finding;
 import org.pgregent.rest.metrics.Meters;
@@ -105,6 +106,7 @@ public final class RestApi {
     private final AccessControl access;
     private final ChangeApi changes;
     private final AdminApi admin;
+    private final Audit audit;
     private final RegentApi regentApi;
     private final Map<Route, Report> reports;
     private volatile Optional<Path> caFile;
@@ -124,6 +126,7 @@ public final class RestApi {
             ConfigApi configuration,
             OperationsApi operations,
             Meters meters,
+            Audit audit,
             RestConfig config) {
         this.access = new AccessControl(board::cluster, config.accessRules(), clientCertificates(config));
         this.regentApi = new RegentApi(
@@ -135,7 +138,8 @@ public final class RestApi {
                 access,
                 meters,
                 cycle -> status(Optional.of(cycle), cycle.node().postgres()));
-        this.changes = new ChangeApi(access, handovers, configuration, operations);
+        this.changes = new ChangeApi(access, handovers, configuration, operations, audit);
+        this.audit = audit;
         this.admin = new AdminApi(local.name(), handlers, access);
         this.reports = reports;
         this.caFile = config.outgoing().trusted();
@@ -206,12 +210,15 @@ public final class RestApi {
         return Route.of(method, path)
                 .map(route -> refusal(route, caller)
                         .orElseGet(() -> method.equals("GET")
-                                ? get(route, path, query)
+                                ? get(route, path, query, caller)
                                 : Reply.bare(HealthRules.status(path, query, status()))))
                 .orElseGet(() -> Reply.unsupported(method));
     }
 
-    private Reply get(Route route, String path, Map<String, String> query) {
+    private Reply get(Route route, String path, Map<String, String> query, Caller caller) {
+        if (route == Route.LOGS) {
+            audit.access(Logs.nameOf(query), Optional.of(caller.description()));
+        }
         return switch (route) {
             // Use the status from the last HA cycle: the agent's liveness must not depend on a query that may hang.
             case LIVENESS ->

@@ -4,21 +4,19 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
-import java.util.Comparator;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
+import org.pgregent.admin.model.Event;
+import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.model.ClusterView;
-import org.pgregent.core.model.HistoryEntry;
 import org.pgregent.core.model.MemberView;
-import org.pgregent.core.model.Versioned;
 import org.pgregent.rest.RestApi.Reply;
 
 /** The files of the status page, and the document in which the page reads the state of the cluster. */
@@ -26,7 +24,7 @@ public final class StatusPage {
 
     static final String PATH = "/regent/";
 
-    private static final int LEADER_CHANGES_MAX = 20;
+    private static final int EVENTS_MAX = 50;
 
     /** The policy is a second defense if a name from the DCS should ever be parsed as HTML. */
     private static final Map<String, String> HEADERS = Map.of(
@@ -75,7 +73,7 @@ public final class StatusPage {
     /**
      * Returns the response to {@link Route#PAGE_DATA}. It uses the last HA cycle, so open pages put no load on the DCS.
      */
-    public static Map<String, Object> cluster(LocalNode local, StatusBoard board, LeaderChangeCauses causes) {
+    public static Map<String, Object> cluster(LocalNode local, StatusBoard board, List<Event> events) {
         Optional<Cycle> cycle = board.last();
         ClusterView cluster = cycle.map(Cycle::cluster).or(board::cluster).orElse(ClusterView.UNKNOWN);
         Map<String, Object> json = ClusterJson.of(cluster, local.scope());
@@ -88,7 +86,12 @@ public final class StatusPage {
                 "candidates",
                 cycle.map(last -> CandidatesJson.of(last, last.node().postgres()))
                         .orElse(List.of()));
-        json.put("leader_changes", leaderChanges(cluster, causes.byTimeline()));
+        json.put(
+                "events",
+                events.stream()
+                        .skip(Math.max(0, events.size() - EVENTS_MAX))
+                        .map(ApiJson::fields)
+                        .toList());
         return json;
     }
 
@@ -105,25 +108,5 @@ public final class StatusPage {
             }
         }
         return upstreams;
-    }
-
-    private static List<Map<Object, Object>> leaderChanges(ClusterView cluster, Map<Long, Object> records) {
-        return cluster.history().map(Versioned::value).orElse(List.of()).stream()
-                .sorted(Comparator.comparing(
-                                (HistoryEntry entry) -> entry.timeline().number())
-                        .reversed())
-                .limit(LEADER_CHANGES_MAX)
-                .map(entry -> {
-                    Map<Object, Object> json = new LinkedHashMap<>();
-                    json.put("timeline", entry.timeline().number());
-                    entry.timestamp().ifPresent(time -> json.put("at", time));
-                    entry.newLeader().ifPresent(name -> json.put("leader", name));
-                    if (records.get(entry.timeline().number()) instanceof Map<?, ?> recorded) {
-                        json.put("cause", recorded.get("cause"));
-                        json.put("phases", recorded.get("phases"));
-                    }
-                    return json;
-                })
-                .toList();
     }
 }

@@ -15,7 +15,6 @@ const ROLES = {
   quorum_standby: "quorum standby",
   replica: "standby",
 };
-const PHASES = { without_leader: "without a leader", detection: "until the loss was certain" };
 const TONES = { OK: "ok", DEGRADED: "warning", DOWN: "critical" };
 const FAULTS = {
   stopped: "not running",
@@ -116,18 +115,15 @@ function absentMember(name) {
   return element("li", "", element("div", "member absent critical", element("b", "", name), element("span", "label", "absent")));
 }
 
-function leaderChange(change) {
-  const phases = Object.entries(change.phases ?? {});
-  const total = phases.reduce((sum, [, seconds]) => sum + seconds, 0);
-  return row("leader",
-    `Timeline ${change.timeline + 1}`,
-    [
-      change.leader && `${change.leader} was promoted`,
-      change.at && new Date(change.at).toLocaleString([], { dateStyle: "medium", timeStyle: "long" }),
-    ].filter(Boolean).join(", "),
-    change.cause ?? `${cluster.reported_by} did not see this change; 'regentctl history --causes' asks all members.`,
-    phases.length > 0
-      && `${total.toFixed(2)} s: ${phases.map(([name, seconds]) => `${PHASES[name] ?? name} ${seconds.toFixed(2)} s`).join(", ")}`);
+function eventRow(event) {
+  const tone = event.category === "leader" ? "leader" : TONES[event.health?.state] ?? "";
+  return element("li", tone,
+    element("time", "note", new Date(event.time).toLocaleString([], { dateStyle: "medium", timeStyle: "medium" })),
+    element("div", "",
+      element("span", "label", capitalized(event.category)),
+      event.summary,
+      ...event.details.map((line) => note(line)),
+      note(event.duration_millis >= 0 && `took ${(event.duration_millis / 1000).toFixed(1)} s`, event.caller && `by ${event.caller}`)));
 }
 
 function showCluster() {
@@ -145,8 +141,8 @@ function showCluster() {
     candidates.length === 0 && row("note", "", current ? "No standby is available." : "This is not known now."));
   showFacts();
   show("history",
-    ...cluster.leader_changes.map(leaderChange),
-    cluster.leader_changes.length === 0 && row("note", "", "No leader change is recorded."));
+    ...cluster.events.map(eventRow).reverse(),
+    cluster.events.length === 0 && row("note", "", "No event is recorded."));
 }
 
 function showFacts() {

@@ -22,6 +22,7 @@ import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.rest.RestApi.Reply;
 
 /**
@@ -49,8 +50,15 @@ class ChangeApiTest {
                         new AccessRules(credentials, allowAll, List.of(), false),
                         ClientCertificates.NONE),
                 new HandoverApi(operations, Duration.ofSeconds(20)),
-                new ConfigApi(dcs, () -> Duration.ofSeconds(3), layout, Duration.ofSeconds(20), () -> {}),
-                new OperationsApi(node));
+                new ConfigApi(
+                        dcs,
+                        () -> Duration.ofSeconds(3),
+                        layout,
+                        Duration.ofSeconds(20),
+                        () -> {},
+                        TestAgents.unsavedEvents()),
+                new OperationsApi(node),
+                TestAgents.unsavedEvents());
     }
 
     private static InetAddress address(String text) throws IOException {

@@ -24,6 +24,7 @@ import org.pgregent.dcs.spi.DcsUnavailableException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.rest.RestApi.Reply;
 import org.slf4j.LoggerFactory;
 
@@ -35,7 +36,12 @@ class ConfigApiTest {
     private final Dcs dcs = new MemoryDcs(new MemoryDcsServer(System::nanoTime));
     private final AtomicInteger wakes = new AtomicInteger();
     private final ConfigApi api = new ConfigApi(
-            dcs, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
+            dcs,
+            () -> Duration.ofSeconds(3),
+            layout,
+            Settings.CONTRACT_SHORTEST_TTL,
+            wakes::incrementAndGet,
+            TestAgents.unsavedEvents());
 
     private void store(String text) throws DcsException {
         dcs.put(layout.config(), text.getBytes(StandardCharsets.UTF_8), Expect.anything(), Optional.empty(), TIMEOUT);
@@ -108,10 +114,11 @@ class ConfigApiTest {
                 Map.of("wal_g", Map.of("command", "/tmp/mine")),
                 Map.of("bin_dir", "/tmp/mine"),
                 Map.of("pg_hba_replica", List.of("local all all trust")))) {
-            Reply refused = api.patch(Map.of("ttl", 40, "postgresql", postgresql), false);
+            Reply refused = api.patch(Map.of("ttl", 40, "postgresql", postgresql), false, "a test");
             assertThat(refused.status()).as("%s", postgresql).isEqualTo(403);
             assertThat(refused.body()).contains("postgresql.").contains("set restapi.authentication");
-            assertThat(api.put(Map.of("postgresql", postgresql), false).status())
+            assertThat(api.put(Map.of("postgresql", postgresql), false, "a test")
+                            .status())
                     .isEqualTo(403);
         }
         assertThat(stored()).isEqualTo(before);
@@ -131,9 +138,10 @@ class ConfigApiTest {
                         "ANY 1 (*)",
                         "log_line_prefix",
                         "%m [%p] "));
-        assertThat(api.patch(Map.of("ttl", 40, "postgresql", harmless), false).status())
+        assertThat(api.patch(Map.of("ttl", 40, "postgresql", harmless), false, "a test")
+                        .status())
                 .isEqualTo(200);
-        assertThat(api.patch(Map.of("postgresql", Map.of("bin_dir", "/usr/bin")), true)
+        assertThat(api.patch(Map.of("postgresql", Map.of("bin_dir", "/usr/bin")), true, "a test")
                         .status())
                 .isEqualTo(200);
     }
@@ -144,7 +152,7 @@ class ConfigApiTest {
         Map<String, Object> change = removing("pause");
         change.put("loop_wait", 5);
 
-        Reply reply = api.patch(change, true);
+        Reply reply = api.patch(change, true, "a test");
 
         assertThat(reply.status()).isEqualTo(200);
         assertThat(reply.body()).isEqualTo("{\"ttl\": 30, \"own\": [1], \"loop_wait\": 5}");
@@ -156,8 +164,8 @@ class ConfigApiTest {
     void anUnsupportedSynchronousCrossSiteIsNotWritten() throws Exception {
         store("{\"ttl\": 30}");
         Map<String, Object> change = Map.of("synchronous_cross_site", "remote_only");
-        assertThat(api.patch(change, true).status()).isEqualTo(400);
-        assertThat(api.put(change, true).status()).isEqualTo(400);
+        assertThat(api.patch(change, true, "a test").status()).isEqualTo(400);
+        assertThat(api.put(change, true, "a test").status()).isEqualTo(400);
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
     }
 
@@ -165,16 +173,16 @@ class ConfigApiTest {
     void aPatchThatChangesNothingWritesNothing() throws Exception {
         store("{\"ttl\": 30}");
         String before = version();
-        assertThat(api.patch(Map.of("ttl", "30"), true).status()).isEqualTo(200);
+        assertThat(api.patch(Map.of("ttl", "30"), true, "a test").status()).isEqualTo(200);
         assertThat(version()).isEqualTo(before);
         assertThat(wakes).hasValue(0);
     }
 
     @Test
     void withoutAConfigurationThereIsNothingToPatch() throws Exception {
-        assertThat(api.patch(Map.of("ttl", 20), true).status()).isEqualTo(503);
+        assertThat(api.patch(Map.of("ttl", 20), true, "a test").status()).isEqualTo(503);
         store("not JSON");
-        assertThat(api.patch(Map.of("ttl", 20), true).status()).isEqualTo(503);
+        assertThat(api.patch(Map.of("ttl", 20), true, "a test").status()).isEqualTo(503);
         assertThat(stored()).isEqualTo("not JSON");
     }
 
@@ -187,22 +195,24 @@ class ConfigApiTest {
                 () -> Duration.ofSeconds(3),
                 layout,
                 Settings.CONTRACT_SHORTEST_TTL,
-                wakes::incrementAndGet);
+                wakes::incrementAndGet,
+                TestAgents.unsavedEvents());
 
-        assertThat(conflicting.patch(Map.of("ttl", 50), true).status()).isEqualTo(409);
+        assertThat(conflicting.patch(Map.of("ttl", 50), true, "a test").status())
+                .isEqualTo(409);
         assertThat(stored()).isEqualTo("{\"ttl\": 40}");
         assertThat(wakes).hasValue(0);
     }
 
     @Test
     void putReplacesTheConfigurationWithoutWakingTheLoop() throws Exception {
-        Reply first = api.put(Map.of("ttl", 20), true);
+        Reply first = api.put(Map.of("ttl", 20), true, "a test");
         assertThat(first.status()).isEqualTo(200);
         assertThat(Json.object(stored())).contains(Map.of("ttl", 20));
         String before = version();
-        assertThat(api.put(Map.of("ttl", 20), true).status()).isEqualTo(200);
+        assertThat(api.put(Map.of("ttl", 20), true, "a test").status()).isEqualTo(200);
         assertThat(version()).as("an unchanged configuration is not rewritten").isEqualTo(before);
-        assertThat(api.put(Map.of("own", true), true).body()).isEqualTo("{\"own\": true}");
+        assertThat(api.put(Map.of("own", true), true, "a test").body()).isEqualTo("{\"own\": true}");
         assertThat(Json.object(stored())).contains(Map.of("own", true));
         assertThat(wakes).hasValue(0);
     }
@@ -210,17 +220,17 @@ class ConfigApiTest {
     @Test
     void anUnauthenticatedCallerCannotSetACommandInStandbyCluster() throws Exception {
         store("{\"ttl\": 30}");
-        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), false)
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), false, "a test")
                         .body())
                 .contains("requires authentication");
-        assertThat(api.patch(Map.of("standby_cluster", Map.of("host", "mine")), false)
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("host", "mine")), false, "a test")
                         .status())
                 .isEqualTo(403);
         assertThat(stored()).isEqualTo("{\"ttl\": 30}");
-        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), true)
+        assertThat(api.patch(Map.of("standby_cluster", Map.of("restore_command", "id")), true, "a test")
                         .status())
                 .isEqualTo(200);
-        assertThat(api.patch(Collections.singletonMap("standby_cluster", null), false)
+        assertThat(api.patch(Collections.singletonMap("standby_cluster", null), false, "a test")
                         .status())
                 .isEqualTo(200);
         assertThat(stored()).doesNotContain("standby_cluster");
@@ -229,13 +239,14 @@ class ConfigApiTest {
     @Test
     void anUnauthenticatedCallerMayNameAnInstalledOutputPluginButNoPath() throws Exception {
         store("{\"ttl\": 30}");
-        assertThat(api.patch(Map.of("slots", Map.of("profile", Map.of("plugin", "pgoutput"))), false)
+        assertThat(api.patch(Map.of("slots", Map.of("profile", Map.of("plugin", "pgoutput"))), false, "a test")
                         .status())
                 .isEqualTo(200);
-        assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "/tmp/x"))), false)
+        assertThat(api.patch(Map.of("slots", Map.of("a", Map.of("plugin", "/tmp/x"))), false, "a test")
                         .status())
                 .isEqualTo(403);
-        assertThat(api.patch(Collections.singletonMap("slots", null), false).status())
+        assertThat(api.patch(Collections.singletonMap("slots", null), false, "a test")
+                        .status())
                 .isEqualTo(200);
     }
 
@@ -245,8 +256,13 @@ class ConfigApiTest {
             throw new DcsUnavailableException("gone");
         });
         ConfigApi disconnected = new ConfigApi(
-                gone, () -> Duration.ofSeconds(3), layout, Settings.CONTRACT_SHORTEST_TTL, wakes::incrementAndGet);
-        assertThat(disconnected.put(Map.of("ttl", 20), true).status()).isEqualTo(502);
+                gone,
+                () -> Duration.ofSeconds(3),
+                layout,
+                Settings.CONTRACT_SHORTEST_TTL,
+                wakes::incrementAndGet,
+                TestAgents.unsavedEvents());
+        assertThat(disconnected.put(Map.of("ttl", 20), true, "a test").status()).isEqualTo(502);
     }
 
     /**
@@ -261,7 +277,7 @@ class ConfigApiTest {
         store("{\"ttl\": 30}");
         for (int i = 0; i < 10_000; i++) {
             Map<String, Object> body = random(random, 3);
-            Reply reply = random.nextBoolean() ? api.patch(body, true) : api.put(body, true);
+            Reply reply = random.nextBoolean() ? api.patch(body, true, "a test") : api.put(body, true, "a test");
             assertThat(reply.status()).as("%s", body).isIn(200, 422, 503);
             assertThat(Json.object(stored())).as("%s", body).isPresent();
         }

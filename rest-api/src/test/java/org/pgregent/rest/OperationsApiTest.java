@@ -16,6 +16,7 @@ import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.rest.RestApi.Reply;
 
 /** Tests the restart, reload and reinitialize endpoints against the real decision rules. */
@@ -36,8 +37,10 @@ class OperationsApiTest {
                         () -> Duration.ofSeconds(3),
                         new ClusterLayout(FakeClusterOperations.BASE),
                         Duration.ofSeconds(20),
-                        () -> {}),
-                new OperationsApi(node));
+                        () -> {},
+                        TestAgents.unsavedEvents()),
+                new OperationsApi(node),
+                TestAgents.unsavedEvents());
         Reply reply = api.change(method, path, InetAddress.getLoopbackAddress(), Optional.empty(), () -> body);
         return reply.status() + " " + reply.body();
     }

@@ -35,6 +35,7 @@ import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
 import org.pgregent.host.tls.TlsFiles;
 import org.pgregent.operations.dispatch.Handlers;
+import org.pgregent.operations.dispatch.TestAgents;
 import org.pgregent.rest.metrics.Meters;
 
 /** Test fixture for one node's REST API: an in-memory DCS holding a captured Patroni cluster, and a fake PostgreSQL. */
@@ -143,9 +144,15 @@ public final class RestFixture {
                         new DcsClusterOperations(writeDcs, layout, peers, clock, board, wakes::incrementAndGet),
                         local.shortestTtl()),
                 new ConfigApi(
-                        writeDcs, () -> Duration.ofSeconds(3), layout, local.shortestTtl(), wakes::incrementAndGet),
+                        writeDcs,
+                        () -> Duration.ofSeconds(3),
+                        layout,
+                        local.shortestTtl(),
+                        wakes::incrementAndGet,
+                        TestAgents.unsavedEvents()),
                 new OperationsApi(new FakeNodeOperations()),
                 new Meters(),
+                TestAgents.unsavedEvents(),
                 config);
     }
 

@@ -126,6 +126,17 @@ abstract class CtlCommand implements Callable<Integer> {
         return Admin.builder(agents).build(connector().api().transport());
     }
 
+    /** Like {@link #admin}, but uses the nearest agent alone if the members are unknown. */
+    Admin adminDespiteOutage(Optional<String> name) throws CtlException {
+        try {
+            return admin(lastKnownState(name));
+        } catch (CtlException withoutMembers) {
+            String nearest = nearestAgent(name).flatMap(RestRequests::baseOf).orElseThrow(() -> withoutMembers);
+            return Admin.builder(List.of(URI.create(nearest)))
+                    .build(connector().api().transport());
+        }
+    }
+
     /** Shows the progress of an operation, and returns its result. */
     <R extends Result> R follow(Operation<R> operation) throws AdminException, InterruptedException {
         OperationStatus status = operation.lastStatus();

@@ -68,6 +68,7 @@ public final class CtlMain {
                             "topology",
                             "watch",
                             "health",
+                            "events",
                             "operations",
                             "page",
                             "logs",
@@ -221,6 +222,7 @@ public final class CtlMain {
             case "watch" -> new WatchCommand();
             case "health" -> new HealthCommand();
             case "operations" -> new OperationsCommand();
+            case "events" -> new EventsCommand();
             case "page" -> new PageCommand();
             case "logs" -> new LogsCommand();
             case "pooler" -> new PoolerCommand();

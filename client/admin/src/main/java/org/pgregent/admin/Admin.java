@@ -19,6 +19,7 @@ import org.pgregent.admin.model.Copy;
 import org.pgregent.admin.model.CopyRequest;
 import org.pgregent.admin.model.DrillRequest;
 import org.pgregent.admin.model.EnableBackups;
+import org.pgregent.admin.model.EventList;
 import org.pgregent.admin.model.GenerationStatus;
 import org.pgregent.admin.model.HealthReport;
 import org.pgregent.admin.model.InPlaceRequest;
@@ -99,6 +100,19 @@ public final class Admin {
     /** Lists the running and the recent operations of all members. */
     public OperationList operations() throws AdminException, InterruptedException {
         return agents.send(Endpoints.OPERATIONS, Call.of(new Empty()));
+    }
+
+    /**
+     * Lists the recent leader changes, changes of health and of the configuration, operations, and accesses to secrets.
+     * This also works without a quorum.
+     */
+    public EventList events() throws AdminException, InterruptedException {
+        return agents.send(Endpoints.EVENTS, Call.of(new Empty()));
+    }
+
+    /** Makes every member send a message to its webhook, and throws unless all have succeeded. */
+    public Completed testWebhook() throws AdminException, InterruptedException {
+        return agents.send(Endpoints.TEST_WEBHOOK, Call.of(new Empty()));
     }
 
     /** Looks up an operation by its ID, even if another client has started it. */
@@ -253,7 +267,7 @@ public final class Admin {
     private <Q extends Record, R extends Result> Operation<R> start(
             Endpoint<Q, OperationStatus> endpoint, Q request, Class<R> result)
             throws AdminException, InterruptedException {
-        Call<Q> call = new Call<>(request, Optional.of(id.orElseGet(Call::newId)), Optional.empty());
+        Call<Q> call = new Call<>(request, Optional.of(id.orElseGet(Call::newId)), Optional.empty(), Optional.empty());
         return new Operation<>(agents, agents.send(endpoint, call), result);
     }
 

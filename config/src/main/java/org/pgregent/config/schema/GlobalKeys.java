@@ -266,6 +266,11 @@ final class GlobalKeys {
                 text("regent.pgbouncer", "the PgBouncer program for `pooler.enabled`")
                         .defaultDescription("pgbouncer in PATH or /usr/sbin")
                         .reloads(),
+                text(
+                                "regent.webhook",
+                                "the URL that receives each change of health and of the leader; set it on all nodes")
+                        .secret()
+                        .reloads(),
                 text("regent.user", "operating system user that the agent switches to when started as root")
                         .defaultDescription("the owner of the data directory, or postgres"),
                 flag("regent.witness", "run only an embedded ZooKeeper server on this node, without PostgreSQL")

@@ -67,7 +67,7 @@ public final class Secrets {
         return copy;
     }
 
-    static String maskedText(String text) {
+    public static String maskedText(String text) {
         return ASSIGNED.matcher(IN_URL.matcher(text).replaceAll("$1:" + HIDDEN + "@"))
                 .replaceAll("$1" + HIDDEN);
     }

@@ -17,6 +17,9 @@ import java.util.regex.Pattern;
  */
 public final class RestRequests {
 
+    /** The header in which a client states its user, for the cluster's events. */
+    public static final String USER_HEADER = "From";
+
     private static final Pattern API_URL = Pattern.compile("(https?://[\\w.:%\\[\\]-]+)(/patroni)?/?");
 
     private static final Pattern NAME_AND_PORT = Pattern.compile("(?:.*@)?+(\\w[\\w.-]{0,254})(:\\d{1,5}|)");
@@ -78,11 +81,19 @@ public final class RestRequests {
         if (json.isPresent()) {
             request.header("Content-Type", "application/json");
         }
+        request.header(USER_HEADER, userName());
         credentials.ifPresent(pair -> request.header("Authorization", basic(pair)));
         return request;
     }
 
     public static String basic(String credentials) {
         return "Basic " + Base64.getEncoder().encodeToString(credentials.getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Returns the account that runs this process or, under sudo, the account that has invoked it. */
+    public static String userName() {
+        return System.getenv()
+                .getOrDefault("SUDO_USER", System.getProperty("user.name", ""))
+                .replaceAll("[^\\w.@-]", "_");
     }
 }

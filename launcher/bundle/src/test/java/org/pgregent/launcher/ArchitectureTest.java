@@ -71,6 +71,8 @@ class ArchitectureTest {
     private static final String PROVISIONING = OPERATIONS + ".provisioning";
     private static final String DISPATCH = OPERATIONS + ".dispatch";
     private static final String MAINTENANCE = OPERATIONS + ".maintenance";
+    private static final String EVENTS = OPERATIONS + ".events";
+    private static final String REPORT = OPERATIONS + ".report";
     private static final String POOLER = OPERATIONS + ".pooler";
     private static final String STATUS = REST + ".status";
     private static final String RUN = MAIN + ".run";
@@ -92,11 +94,12 @@ class ArchitectureTest {
             entry(BACKUP, List.of(MAINTENANCE, DISPATCH)),
             entry(GENERATION, List.of(DISPATCH, BACKUP)),
             entry(POOLER, List.of()),
-            entry(HEALTH, List.of(CONFIG, BACKUP, GENERATION, POOLER)),
+            entry(EVENTS, List.of(DISPATCH, SCHEMA)),
+            entry(HEALTH, List.of(EVENTS, CONFIG, BACKUP, GENERATION, POOLER)),
             // Packages of the module rest-api.
             entry(STATUS, List.of(HEALTH)),
             entry(METRICS, List.of(STATUS, HEALTH, BACKUP)),
-            entry(REST, List.of(CONFIG, STATUS, METRICS, HEALTH, DISPATCH, POOLER)),
+            entry(REST, List.of(EVENTS, CONFIG, STATUS, METRICS, HEALTH, DISPATCH, POOLER)),
             entry(REST_CLIENT, List.of(CONFIG, REST, STATUS)),
             // Packages of the modules ctl and setup.
             entry(CTL_CLIENT, List.of(CONFIG, SCHEMA)),
@@ -113,6 +116,8 @@ class ArchitectureTest {
             entry(
                     RUN,
                     List.of(
+                            EVENTS,
+                            REPORT,
                             DISPATCH,
                             MAINTENANCE,
                             BACKUP,

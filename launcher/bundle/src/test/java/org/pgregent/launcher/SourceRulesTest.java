@@ -113,6 +113,8 @@ class SourceRulesTest {
                 .containsExactlyInAnyOrder(
                         "OperationRegistry",
                         "BackgroundCheck",
+                        "BackgroundLoop",
+                        "EventService",
                         "Backups",
                         "IncludedPooler",
                         "LocalPooler",
@@ -126,7 +128,7 @@ class SourceRulesTest {
     @Test
     void operationsAskTheMembersThroughMemberCalls() {
         assertThat(classesWith("operations/runtime", "java\\.net\\.http|protocol\\.(Transport|AgentClient);"))
-                .containsExactlyInAnyOrder("MemberCalls", "Health", "RestartedServers");
+                .containsExactlyInAnyOrder("MemberCalls", "Health", "RestartedServers", "Webhook");
     }
 
     @Test

@@ -74,12 +74,13 @@ class StatusPageIT {
             browser.open(watched.url("/").toString());
             assertThat(browser.evaluate("location.pathname")).isEqualTo("/regent/");
             awaitText("outlook", second.name() + " or " + watched.name() + " takes over", "no commit is lost");
-            awaitText("history", "No leader change");
+            awaitText("history", "HealthOK: ");
 
             CtlProgram.Result switchover =
                     CtlProgram.viaDcs(first, "", "switchover", "--force", "--candidate", second.name());
             assertThat(switchover.exit()).as(switchover.toString()).isZero();
-            awaitText("history", second.name() + " was promoted", "switchover", "promote ");
+            awaitText(
+                    "history", second.name() + " was promoted", "switchover", "for the promotion", "POST /switchover");
             awaitText(
                     "topology",
                     second.name() + "primary",
@@ -112,6 +113,7 @@ class StatusPageIT {
             awaitText("problems", second.name() + " does not answer", "Runbook: absent_member");
             awaitText("state", "DEGRADED");
             awaitText("outlook", "no standby takes over");
+            awaitText("history", "DEGRADED", second.name() + " does not answer");
             saveScreenshots("failover");
 
             harness.killAgentAndPostgres(first);

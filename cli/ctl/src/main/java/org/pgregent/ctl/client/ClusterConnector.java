@@ -66,7 +66,7 @@ public final class ClusterConnector implements AutoCloseable {
         String scope = named.or(config::scope)
                 .orElseThrow(() -> new CtlException(
                         "no cluster name was given: pass it as an argument, or set scope in the configuration file"));
-        return new DcsCluster(scope, group, dcs(), config.basePath(scope));
+        return new DcsCluster(scope, group, dcs(), config.basePath(scope), api);
     }
 
     /** Like {@link #cluster}, but prefers the agent that the configuration describes, if it embeds a DCS server. */

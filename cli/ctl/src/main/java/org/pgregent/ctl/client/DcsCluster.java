@@ -9,17 +9,26 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.protocol.AgentClient;
+import org.pgregent.admin.protocol.Call;
+import org.pgregent.admin.protocol.PeerEndpoints;
+import org.pgregent.admin.protocol.PeerEndpoints.ConfigVersion;
 import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.FailoverRequest;
+import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Versioned;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsSnapshot;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
+import org.pgregent.dcs.spi.WriteResult;
 import org.pgregent.host.ProcessorLoad;
+import org.pgregent.host.net.RestRequests;
 
 public final class DcsCluster implements Cluster {
 
@@ -33,9 +42,11 @@ public final class DcsCluster implements Cluster {
     private final String scope;
     private final Optional<Integer> group;
     private final Dcs dcs;
+    private final MemberApi api;
     private final ClusterLayout layout;
 
-    DcsCluster(String scope, Optional<Integer> group, Dcs dcs, String basePath) {
+    DcsCluster(String scope, Optional<Integer> group, Dcs dcs, String basePath, MemberApi api) {
+        this.api = api;
         this.scope = scope;
         this.group = group;
         this.dcs = dcs;
@@ -108,7 +119,33 @@ public final class DcsCluster implements Cluster {
 
     @Override
     public boolean updateConfig(SharedConfig seen, Map<String, Object> next) throws CtlException {
-        return put(layout.config(), layout.renderObject(next), Expect.at(new Version(seen.version())));
+        WriteResult result = put(layout.config(), layout.renderObject(next), Expect.at(new Version(seen.version())));
+        if (result instanceof WriteResult.Written written) {
+            claim(written.version());
+        }
+        return result.written();
+    }
+
+    /** Tells an agent who has changed the configuration, which the DCS does not record. */
+    private void claim(Version written) {
+        try {
+            ClusterView view = view();
+            Optional<String> agent = Stream.concat(view.leaderMember().stream(), view.members().stream())
+                    .filter(MemberView::runsPgregent)
+                    .flatMap(member -> member.apiUrl().flatMap(RestRequests::baseOf).stream())
+                    .findFirst();
+            if (agent.isPresent()) {
+                new AgentClient(api.transport(), agent.get(), agent.get())
+                        .send(
+                                PeerEndpoints.CLAIM_CONFIG,
+                                Call.of(new ConfigVersion(written.token())),
+                                MemberApi.SHORT_TIMEOUT);
+            }
+        } catch (CtlException | AdminException e) {
+            // The change has succeeded, and the agents record it without a caller, like one by patronictl.
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     @Override
@@ -116,10 +153,9 @@ public final class DcsCluster implements Cluster {
         put(layout.failover(), layout.renderFailover(request), Expect.anything());
     }
 
-    private boolean put(String key, byte[] value, Expect expect) throws CtlException {
+    private WriteResult put(String key, byte[] value, Expect expect) throws CtlException {
         try {
-            return dcs.put(key, value, expect, Optional.empty(), ProcessorLoad.stretch(TIMEOUT))
-                    .written();
+            return dcs.put(key, value, expect, Optional.empty(), ProcessorLoad.stretch(TIMEOUT));
         } catch (DcsException e) {
             throw dcsError("write to", e);
         }

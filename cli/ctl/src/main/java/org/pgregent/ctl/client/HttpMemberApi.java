@@ -82,6 +82,7 @@ public final class HttpMemberApi implements MemberApi {
         connection.setConnectTimeout((int) CONNECT_TIMEOUT.toMillis());
         connection.setReadTimeout((int) timeout.toMillis());
         connection.setRequestProperty("Connection", "close");
+        connection.setRequestProperty(RestRequests.USER_HEADER, RestRequests.userName());
         credentials("GET", address.toString())
                 .map(RestRequests::basic)
                 .ifPresent(credentials -> connection.setRequestProperty("Authorization", credentials));

@@ -104,6 +104,8 @@ public enum HealthCode {
     SETTING_IGNORED("settings"),
     DATABASE_READ_ONLY("settings"),
     HBA_INVALID("settings"),
+    WEBHOOK_FAILING("settings"),
+    WEBHOOK_MISSING("settings"),
 
     OUTPUT_PLUGIN_UNTRUSTED("slot"),
     SLOT_LOST("slot"),

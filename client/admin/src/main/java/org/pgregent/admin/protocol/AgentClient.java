@@ -65,6 +65,7 @@ public record AgentClient(Transport transport, String url, String name) {
         }
         call.id().ifPresent(id -> query.put(Call.ID_PARAMETER, id));
         call.only().ifPresent(member -> query.put(Call.ONLY_PARAMETER, member));
+        call.caller().ifPresent(caller -> query.put(Call.CALLER_PARAMETER, caller));
         StringJoiner target = new StringJoiner("&", path + "?", "").setEmptyValue(path);
         query.forEach(
                 (key, value) -> target.add(key + "=" + URLEncoder.encode(value.toString(), StandardCharsets.UTF_8)));

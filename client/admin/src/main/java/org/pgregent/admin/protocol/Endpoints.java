@@ -20,6 +20,7 @@ import org.pgregent.admin.model.Copy;
 import org.pgregent.admin.model.CopyRequest;
 import org.pgregent.admin.model.DrillRequest;
 import org.pgregent.admin.model.EnableBackups;
+import org.pgregent.admin.model.EventList;
 import org.pgregent.admin.model.GenerationStatus;
 import org.pgregent.admin.model.HealthReport;
 import org.pgregent.admin.model.InPlaceRequest;
@@ -83,6 +84,13 @@ public final class Endpoints {
     /** Cancels an operation that has not passed its point of no return. It may run for a moment longer. */
     public static final Endpoint<OperationRef, OperationStatus> CANCEL =
             post("operations/{id}/cancel", ADMINISTRATOR, OperationRef.class, OperationStatus.class);
+
+    /** Lists the recent events of all members. This also works without a quorum. */
+    public static final Endpoint<Empty, EventList> EVENTS = get("events", ADMINISTRATOR, Empty.class, EventList.class);
+
+    /** Makes every member send a message to its webhook. */
+    public static final Endpoint<Empty, Completed> TEST_WEBHOOK =
+            post("webhook-test", ADMINISTRATOR, Empty.class, Completed.class);
 
     /** Makes a standby the primary, without losing a commit. */
     public static final Endpoint<SwitchoverRequest, OperationStatus> SWITCHOVER =

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.pgregent.admin.model.Completed;
+import org.pgregent.admin.model.Event;
 import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.RepositoryAccess;
 import org.pgregent.admin.model.Secret;
@@ -137,6 +138,34 @@ public final class PeerEndpoints {
      * @param tablespaces the location of each tablespace, by its OID
      */
     public record CopyAccess(int port, String user, Secret identity, Map<String, String> tablespaces) {}
+
+    /**
+     * A position in a member's events.
+     *
+     * @param log identifies the agent's process. With any other value, the position is the beginning
+     */
+    public record EventCursor(String log, long sequence) {}
+
+    /** Some of a member's events.  */
+    public record EventPage(List<Event> events, EventCursor next) {}
+
+    /** Names a member that has new events. */
+    public record EventSource(String member) {}
+
+    /** Names a version of the /config key. */
+    public record ConfigVersion(String version) {}
+
+    /** Returns the events that this member has recorded or received after a position. */
+    public static final Endpoint<EventCursor, EventPage> READ_EVENTS =
+            post("peer/events/read", ADMINISTRATOR, EventCursor.class, EventPage.class);
+
+    /** Makes this member read the events of another. */
+    public static final Endpoint<EventSource, Empty> ANNOUNCE_EVENTS =
+            post("peer/events/announce", ADMINISTRATOR, EventSource.class, Empty.class);
+
+    /** Records that the caller has just written this configuration directly to the DCS. */
+    public static final Endpoint<ConfigVersion, Empty> CLAIM_CONFIG =
+            post("peer/events/config", ADMINISTRATOR, ConfigVersion.class, Empty.class);
 
     /** Checks a proposed configuration, and changes nothing. */
     public static final Endpoint<ConfigProposal, ConfigFindings> CHECK_CONFIG = new Endpoint<>(

@@ -30,6 +30,8 @@ import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
 import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.events.EventService;
+import org.pgregent.operations.events.Webhook;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
@@ -64,6 +66,7 @@ public final class Node implements NodeLifecycle {
     private Optional<LauncherConfig> changed = Optional.empty();
     private Optional<Runnable> onListening = Optional.empty();
     private Optional<MembersSocket> socket = Optional.empty();
+    private Optional<EventService> events = Optional.empty();
     private Runnable afterFault = () -> {};
     private final AtomicReference<Error> otherThreadsError = new AtomicReference<>();
 
@@ -161,8 +164,7 @@ public final class Node implements NodeLifecycle {
                 applyPendingReload();
                 if (config.dcs().settings().containsKey("embedded")) {
                     agent.set(injector.getInstance(Agent.class));
-                    socket = Optional.of(
-                            new MembersSocket(config.regent().stateDir(), injector.getInstance(RestApi.class)));
+                    socket = Optional.of(new MembersSocket(config.regent().stateDir(), restApi()));
                 }
                 if (onListening.isPresent()) {
                     startRestEarly();
@@ -194,9 +196,20 @@ public final class Node implements NodeLifecycle {
         } finally {
             closeRest();
             socket.ifPresent(MembersSocket::close);
+            events.ifPresent(EventService::close);
             Optional.ofNullable(agent.get()).ifPresent(Agent::close);
             dcs.ifPresent(Dcs::close);
         }
+    }
+
+    /** The events are served as early as the REST API, because they matter most while the DCS is down. */
+    private RestApi restApi() {
+        RestApi api = injector.getInstance(RestApi.class);
+        if (events.isEmpty()) {
+            events = Optional.of(injector.getInstance(EventService.class));
+            events.get().start();
+        }
+        return api;
     }
 
     private boolean isRemoved() {
@@ -210,7 +223,7 @@ public final class Node implements NodeLifecycle {
         agent.set(injector.getInstance(Agent.class));
         try {
             if (rest.get() == null) {
-                rest.set(RestServer.startForFailsafe(config.rest(), injector.getInstance(RestApi.class)));
+                rest.set(RestServer.startForFailsafe(config.rest(), restApi()));
             }
         } catch (IOException e) {
             throw new ConfigException(e.getMessage());
@@ -286,7 +299,7 @@ public final class Node implements NodeLifecycle {
             requireValidCredentials(postgres);
             RestServer early = rest.get();
             if (early == null) {
-                rest.set(RestServer.start(config.rest(), injector.getInstance(RestApi.class)));
+                rest.set(RestServer.start(config.rest(), restApi()));
             } else {
                 // The port is still open if the wait for the DCS ended because 'regent recover' removed this node.
                 early.stopListening();
@@ -363,6 +376,7 @@ public final class Node implements NodeLifecycle {
                 .map(server -> server.reconfigure(next.rest()))
                 .orElse(false);
         injector.getInstance(HttpPeers.class).reconfigure(next.rest().outgoing());
+        injector.getInstance(Webhook.class).use(next.regent().webhook());
         injector.getInstance(MemberTransport.class).reconfigure(next.rest());
         injector.getInstance(HttpFailsafe.class).reconfigure(next.rest().outgoingCredentials());
         Optional.ofNullable(agent.get()).ifPresent(running -> {

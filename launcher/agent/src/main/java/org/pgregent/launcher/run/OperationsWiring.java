@@ -6,6 +6,7 @@ import com.google.inject.Provides;
 import com.google.inject.Singleton;
 import java.io.IOException;
 import org.pgregent.config.LauncherConfig;
+import org.pgregent.config.ServerConfig;
 import org.pgregent.core.agent.Agent;
 import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.port.Clock;
@@ -17,7 +18,13 @@ import org.pgregent.operations.dispatch.Dispatcher;
 import org.pgregent.operations.dispatch.Handlers;
 import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.operations.dispatch.OperationRegistry;
+import org.pgregent.operations.events.EventLog;
+import org.pgregent.operations.events.EventRecorder;
+import org.pgregent.operations.events.EventService;
+import org.pgregent.operations.events.Webhook;
 import org.pgregent.operations.generation.PgGenerations;
+import org.pgregent.operations.health.Health;
+import org.pgregent.operations.health.NodeChecks;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
 import org.pgregent.pg.PgPostgres;
@@ -51,8 +58,71 @@ final class OperationsWiring extends AbstractModule {
 
     @Provides
     @Singleton
-    OperationRegistry operations() {
-        return new OperationRegistry(config.name(), config.regent().stateDir());
+    EventLog eventLog() {
+        return new EventLog(config.regent().stateDir());
+    }
+
+    @Provides
+    @Singleton
+    EventRecorder eventRecorder(EventLog log) {
+        return new EventRecorder(config.name(), log);
+    }
+
+    @Provides
+    @Singleton
+    Webhook webhook(EventLog log) {
+        Webhook webhook = new Webhook(config.scope(), log);
+        webhook.use(config.regent().webhook());
+        return webhook;
+    }
+
+    @Provides
+    @Singleton
+    EventService eventService(
+            Dispatcher dispatcher, EventLog log, EventRecorder recorder, Webhook webhook, Health health) {
+        return new EventService(dispatcher, log, recorder, webhook, health::ofCluster);
+    }
+
+    @Provides
+    @Singleton
+    NodeChecks nodeChecks(
+            PgPostgres postgres,
+            ServerConfig server,
+            PgClients clients,
+            IncludedPooler pooler,
+            Backups backups,
+            PgGenerations generations,
+            Webhook webhook) {
+        return new NodeChecks(
+                config.name(),
+                config.postgres().directories().dataDir(),
+                server::localValues,
+                postgres.diagnostics(),
+                clients,
+                pooler,
+                backups,
+                generations,
+                webhook);
+    }
+
+    @Provides
+    @Singleton
+    Health health(Agent agent, Clock clock, NodeChecks checks, PgPostgres postgres, Dcs dcs, HttpPeers peers) {
+        return new Health(
+                config.name(),
+                agent.statusBoard(),
+                clock,
+                checks,
+                postgres.diagnostics(),
+                dcs,
+                agent.recoveries()::view,
+                peers::get);
+    }
+
+    @Provides
+    @Singleton
+    OperationRegistry operations(EventRecorder recorder) {
+        return new OperationRegistry(config.name(), config.regent().stateDir(), recorder);
     }
 
     @Provides
@@ -92,9 +162,10 @@ final class OperationsWiring extends AbstractModule {
             MemberCalls members,
             OperationRegistry operations,
             HttpPeers peers,
+            EventRecorder recorder,
             Provider<RestApi> rest) {
         return new Dispatcher(
-                new ClusterAccess(local, agent.statusBoard(), dcs, clock, waker),
+                new ClusterAccess(local, agent.statusBoard(), dcs, clock, waker, recorder),
                 members,
                 operations,
                 new ApiSecurity(() -> rest.get().requiresAuthentication(), peers::verifiesMembers));

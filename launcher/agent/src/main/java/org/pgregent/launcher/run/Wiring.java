@@ -35,10 +35,11 @@ import org.pgregent.operations.backup.BackupActions;
 import org.pgregent.operations.backup.BackupClone;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.dispatch.Dispatcher;
+import org.pgregent.operations.events.EventLog;
+import org.pgregent.operations.events.EventRecorder;
 import org.pgregent.operations.generation.GenerationActions;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.health.Health;
-import org.pgregent.operations.health.NodeChecks;
 import org.pgregent.operations.maintenance.MaintenanceActions;
 import org.pgregent.operations.maintenance.NodeConfigCheck;
 import org.pgregent.operations.pooler.IncludedPooler;
@@ -54,6 +55,7 @@ import org.pgregent.rest.DrainJson;
 import org.pgregent.rest.HandoverActions;
 import org.pgregent.rest.HandoverApi;
 import org.pgregent.rest.LeaderChangeCauses;
+import org.pgregent.rest.LeaderEvents;
 import org.pgregent.rest.Logs;
 import org.pgregent.rest.OperationsApi;
 import org.pgregent.rest.RestApi;
@@ -288,7 +290,9 @@ final class Wiring extends AbstractModule {
             Agent agent,
             Dcs dcs,
             PgPostgres postgres,
-            ServerConfig server,
+            Health health,
+            EventLog events,
+            EventRecorder recorder,
             PgClients clients,
             IncludedPooler pooler,
             Backups backups,
@@ -303,27 +307,10 @@ final class Wiring extends AbstractModule {
         DcsClusterOperations operations =
                 new DcsClusterOperations(dcs, layout, peers, clock, agent.statusBoard(), waker);
         Diagnostics diagnostics = postgres.diagnostics();
-        NodeChecks checks = new NodeChecks(
-                local.name(),
-                config.postgres().directories().dataDir(),
-                server::localValues,
-                diagnostics,
-                clients,
-                pooler,
-                backups,
-                generations);
-        Health health = new Health(
-                local.name(),
-                agent.statusBoard(),
-                clock,
-                checks,
-                diagnostics,
-                dcs,
-                agent.recoveries()::view,
-                peers::get);
+
         LeaderChangeCauses causes = new LeaderChangeCauses(
                 StateEntry.LEADER_CHANGES.in(config.regent().stateDir()), local.name());
-        agent.statusBoard().onCycle(causes::onCycle);
+        agent.statusBoard().onCycle(new LeaderEvents(local.name(), causes, recorder)::onCycle);
         HandoverApi handovers = HandoverApi.over(operations, local.shortestTtl());
         new HandoverActions(dispatcher, handovers).serve();
         new MaintenanceActions(dispatcher).serve();
@@ -345,7 +332,7 @@ final class Wiring extends AbstractModule {
                         Route.RECOVERY,
                         request -> RecoveryJson.fields(agent.recoveries().report()),
                         Route.PAGE_DATA,
-                        request -> StatusPage.cluster(local, agent.statusBoard(), causes),
+                        request -> StatusPage.cluster(local, agent.statusBoard(), events.list()),
                         Route.DRAIN,
                         request -> DrainJson.of(clients, agent.statusBoard()),
                         Route.CAUSES,
@@ -356,9 +343,10 @@ final class Wiring extends AbstractModule {
                 health::known,
                 clock,
                 handovers,
-                new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker),
+                new ConfigApi(dcs, retryTimeout, layout, local.shortestTtl(), waker, recorder),
                 OperationsApi.over(new AgentNodeOperations(agent, local, clock, reload)),
                 meters,
+                recorder,
                 config.rest());
         clients.watchProxies(api::hasProxies);
         return api;

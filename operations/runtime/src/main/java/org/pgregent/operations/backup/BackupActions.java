@@ -70,6 +70,7 @@ public record BackupActions(Dispatcher dispatcher, Backups backups) {
         dispatcher.register(
                 PeerEndpoints.ARCHIVE_BACKLOG, call -> backups.restorePoints().backlog(call.request()));
         dispatcher.register(PeerEndpoints.REPOSITORY_KEYS, call -> {
+            dispatcher.cluster().audit().access("key file of the backup repository", call.caller());
             Repository repository = backups.repository(BackupSection.unused(call.request()));
             return new RepositoryKeys(
                     repository.options().stream().map(Secret::new).toList());

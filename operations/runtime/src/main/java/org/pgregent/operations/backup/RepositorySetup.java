@@ -146,7 +146,9 @@ record RepositorySetup(Dispatcher dispatcher) {
                         .members()
                         .ask(cluster().leader(), PeerEndpoints.TAKE_OVER_REPOSITORY, trial.ref(), MemberCalls.SLOW);
             }
-            cluster().patchConfig(unchangedSince(present), present.enabling(trial, planned.trusted()));
+            cluster()
+                    .patchConfig(
+                            unchangedSince(present), present.enabling(trial, planned.trusted()), progress.caller());
         } catch (RefusedException | FailedException | InterruptedException notWritten) {
             forget(view, trial.ref().id(), progress);
             throw notWritten;
@@ -209,7 +211,7 @@ record RepositorySetup(Dispatcher dispatcher) {
                 List.of(),
                 (now, origin) -> start(OperationKind.DISABLE_BACKUPS, present, now, origin, progress -> {
                     progress.pointOfNoReturn();
-                    cluster().patchConfig(now, present.disabling());
+                    cluster().patchConfig(now, present.disabling(), progress.caller());
                     awaitRepository(now, Optional.empty());
                     if (present.isTrusted()) {
                         forget(now, settings.id(), progress);
@@ -229,7 +231,7 @@ record RepositorySetup(Dispatcher dispatcher) {
                 List.of(),
                 (now, origin) -> start(OperationKind.TRUST_REPOSITORY, present, now, origin, progress -> {
                     progress.pointOfNoReturn();
-                    cluster().patchConfig(now, BackupSection.trusting());
+                    cluster().patchConfig(now, BackupSection.trusting(), progress.caller());
                     return new Completed("The repository is trusted.");
                 }));
     }

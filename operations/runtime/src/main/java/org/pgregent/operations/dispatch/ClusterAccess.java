@@ -29,6 +29,7 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.DcsIndeterminateException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.spi.Version;
+import org.pgregent.dcs.spi.WriteResult;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,7 +37,7 @@ import org.slf4j.LoggerFactory;
  * Lets operations read the cluster's state and write to the DCS. Each write fails if its key has changed since it was
  * read. Thread-safe; the methods that use the DCS block for up to retry_timeout.
  */
-public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock clock, Runnable waker) {
+public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock clock, Runnable waker, Audit audit) {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterAccess.class);
 
     public NodeName me() {
@@ -127,12 +128,15 @@ public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock c
         return Settings.from(configOf(cluster).withLocal(local.postgresql()), local.shortestTtl());
     }
 
-    public void patchConfig(ClusterView seen, Map<String, Object> patch) throws AdminException {
-        write(
-                layout().config(),
-                seen.config().map(Versioned::version),
-                DynamicPatch.applied(configOf(seen), patch).document(),
-                Optional.empty());
+    public void patchConfig(ClusterView seen, Map<String, Object> patch, Optional<String> caller)
+            throws AdminException {
+        DynamicConfig after = DynamicPatch.applied(configOf(seen), patch);
+        Version version =
+                write(layout().config(), seen.config().map(Versioned::version), after.document(), Optional.empty());
+        audit.configChange(
+                configOf(seen),
+                new Versioned<>(after, version.token()),
+                caller.or(() -> Optional.of("the agent of " + me())));
         LOG.info("The dynamic configuration was changed through the REST API");
     }
 
@@ -145,14 +149,18 @@ public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock c
                 next.request().operation());
     }
 
-    private void write(String key, Optional<String> seenVersion, Map<String, Object> fields, Optional<String> operation)
+    private Version write(
+            String key, Optional<String> seenVersion, Map<String, Object> fields, Optional<String> operation)
             throws AdminException {
         Expect unchanged = seenVersion.isPresent() ? Expect.at(new Version(seenVersion.get())) : Expect.absent();
         try {
-            if (!dcs.put(key, layout().renderObject(fields), unchanged, Optional.empty(), board.retryTimeout())
-                    .written()) {
+            WriteResult result =
+                    dcs.put(key, layout().renderObject(fields), unchanged, Optional.empty(), board.retryTimeout());
+            if (!(result instanceof WriteResult.Written written)) {
                 throw new RefusedException("the cluster has changed meanwhile: repeat the request");
             }
+            waker.run();
+            return written.version();
         } catch (DcsIndeterminateException e) {
             throw new OutcomeUnknownException(
                     "the DCS has not confirmed the write of " + key + ", but may have applied it: " + e.getMessage(),
@@ -160,7 +168,6 @@ public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock c
         } catch (DcsException e) {
             throw new RefusedException(Reason.UNAVAILABLE, "the DCS has not accepted the write: " + e.getMessage());
         }
-        waker.run();
     }
 
     private ClusterLayout layout() {

@@ -146,7 +146,7 @@ public final class Dispatcher {
                     Reason.STALE_PLAN, "this is the cluster " + scope + ", not " + confirmation.cluster());
         }
         if (call.isForwarded()) {
-            return plans.confirm(confirmation);
+            return plans.confirm(confirmation, call.caller());
         }
         // If this confirmation is a repetition, its operation may already be in the DCS. Look there first, because the
         // member that made the plan may be down by now.

@@ -23,8 +23,7 @@ public final class Handlers {
 
     public <Q extends Record, R extends Record> void on(Endpoint<Q, R> endpoint, Handler<Q, R> handler) {
         handlers.put(
-                endpoint,
-                call -> handler.handle(new Call<>(endpoint.request().cast(call.request()), call.id(), call.only())));
+                endpoint, call -> handler.handle(call.with(endpoint.request().cast(call.request()))));
     }
 
     public Set<Endpoint<?, ?>> endpoints() {
@@ -42,7 +41,7 @@ public final class Handlers {
             throw new RefusedException(Reason.UNSUPPORTED, "this agent does not serve " + endpoint.path());
         }
         try {
-            return endpoint.response().cast(handler.handle(new Call<>(call.request(), call.id(), call.only())));
+            return endpoint.response().cast(handler.handle(call.<Record>with(call.request())));
         } catch (PostgresException e) {
             throw failure(endpoint, String.valueOf(e.getMessage()));
         } catch (IOException e) {

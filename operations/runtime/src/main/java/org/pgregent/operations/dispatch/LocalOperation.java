@@ -122,6 +122,11 @@ final class LocalOperation implements Progress {
         cancelable = false;
     }
 
+    @Override
+    public synchronized Optional<String> caller() {
+        return origin.flatMap(Origin::caller);
+    }
+
     /** Cancels the work for an operator. */
     synchronized void cancel() throws RefusedException {
         if (status.phase() == Phase.CANCELED) {

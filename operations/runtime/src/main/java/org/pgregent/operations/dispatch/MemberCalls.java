@@ -53,7 +53,7 @@ public record MemberCalls(NodeName me, Handlers handlers, Transport transport) {
     }
 
     /** The message of each exception names the member. */
-    <Q extends Record, R extends Record> R send(
+    public <Q extends Record, R extends Record> R send(
             MemberView member, Endpoint<Q, R> endpoint, Call<Q> call, Duration timeout)
             throws AdminException, InterruptedException {
         String name = member.name().value();

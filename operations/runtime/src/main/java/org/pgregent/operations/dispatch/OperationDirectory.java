@@ -35,7 +35,7 @@ public record OperationDirectory(
      * The operations that can be started without a REST API password. An agent that has no password hides all other
      * kinds.
      */
-    private static final Set<OperationKind> WITHOUT_PASSWORD = Set.of(
+    public static final Set<OperationKind> WITHOUT_PASSWORD = Set.of(
             OperationKind.SWITCHOVER, OperationKind.FAILOVER, OperationKind.PAUSE, OperationKind.ROLLING_RESTART);
 
     void serve() {

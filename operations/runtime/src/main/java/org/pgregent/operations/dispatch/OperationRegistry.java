@@ -56,17 +56,23 @@ public final class OperationRegistry implements AutoCloseable {
 
     private final String member;
     private final Path file;
+    private final Audit audit;
     private final Lock fileLock = new ReentrantLock();
     private final List<LocalOperation> operations = new CopyOnWriteArrayList<>();
     private volatile boolean closed;
 
-    public OperationRegistry(NodeName member, Path stateDir) {
+    public OperationRegistry(NodeName member, Path stateDir, Audit audit) {
+        this.audit = audit;
         this.member = member.value();
         this.file = StateEntry.OPERATIONS.in(stateDir);
         try {
             for (Saved saved :
                     FORMAT.read(file).map(History::operations).orElse(Map.of()).values()) {
-                operations.add(new LocalOperation(saved));
+                LocalOperation earlier = new LocalOperation(saved);
+                operations.add(earlier);
+                if (saved.status().isRunning()) {
+                    audit.operation(earlier.status(), Optional.empty());
+                }
             }
         } catch (IOException e) {
             LOG.warn("The history of earlier operations is lost, because {} cannot be read: {}", file, e.getMessage());
@@ -109,12 +115,21 @@ public final class OperationRegistry implements AutoCloseable {
         forgetOldest(kind);
         LocalOperation operation = new LocalOperation(member, kind, origin);
         operations.add(operation);
+        audit.operation(operation.status(), origin.caller());
+        run(operation, body);
+        return operation.status();
+    }
+
+    private void run(LocalOperation operation, OperationBody body) {
         OwnThreads.start("operation", () -> {
             saveUnlessDiskHangs();
             operation.run(body);
+            // The next agent reports an operation that the shutdown has interrupted.
+            if (!closed) {
+                audit.operation(operation.status(), Optional.empty());
+            }
             save();
         });
-        return operation.status();
     }
 
     private void forgetOldest(OperationKind kind) {

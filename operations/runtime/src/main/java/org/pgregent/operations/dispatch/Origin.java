@@ -15,17 +15,17 @@ import org.pgregent.admin.protocol.Endpoint.Empty;
  *
  * @param action the path of its endpoint
  */
-public record Origin(Optional<String> id, String action, Record request) {
+public record Origin(Optional<String> id, String action, Record request, Optional<String> caller) {
     /** The agent has started the work by itself. */
-    public static final Origin AGENT = new Origin(Optional.empty(), "", new Empty());
+    public static final Origin AGENT = new Origin(Optional.empty(), "", new Empty(), Optional.empty());
 
     public static Origin of(Endpoint<?, ?> endpoint, Call<?> call) {
-        return new Origin(call.id(), endpoint.path(), call.request());
+        return new Origin(call.id(), endpoint.path(), call.request(), call.caller());
     }
 
     /** Returns the origin of work that the agent has scheduled, and that a request to this endpoint may join. */
     public static Origin scheduled(Endpoint<?, ?> endpoint) {
-        return new Origin(Optional.empty(), endpoint.path(), new Empty());
+        return new Origin(Optional.empty(), endpoint.path(), new Empty(), Optional.empty());
     }
 
     boolean asksTheSameAs(Origin other) {

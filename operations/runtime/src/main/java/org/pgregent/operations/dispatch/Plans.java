@@ -80,13 +80,13 @@ final class Plans {
      * Starts the confirmed plan's operation. Confirmations of the same plan run one at a time, so a duplicate returns
      * the operation that the first has started.
      */
-    OperationStatus confirm(Confirmation confirmation)
+    OperationStatus confirm(Confirmation confirmation, Optional<String> caller)
             throws AdminException, PostgresException, IOException, InterruptedException {
         String id = confirmation.id();
         Object lock = Objects.<Object>requireNonNullElse(pending.get(id), this);
         synchronized (lock) {
             try {
-                return findOrStart(confirmation);
+                return findOrStart(confirmation, caller);
             } catch (OutcomeUnknownException e) {
                 uncertain.add(id);
                 throw e;
@@ -104,7 +104,7 @@ final class Plans {
         }
     }
 
-    private OperationStatus findOrStart(Confirmation confirmation)
+    private OperationStatus findOrStart(Confirmation confirmation, Optional<String> caller)
             throws AdminException, PostgresException, IOException, InterruptedException {
         forgetExpired();
         ClusterView now = cluster.read();
@@ -126,9 +126,10 @@ final class Plans {
         if (!found.binding().equals(Binding.of(now))) {
             throw Draft.stale("another restore or upgrade has been requested");
         }
-        OperationStatus started =
-                found.execution().start(now, new Origin(Optional.of(id), Endpoints.CONFIRM.path(), confirmation));
+        OperationStatus started = found.execution()
+                .start(now, new Origin(Optional.of(id), Endpoints.CONFIRM.path(), confirmation, caller));
         pending.remove(id);
+        cluster.audit().operation(started, caller);
         return started;
     }
 

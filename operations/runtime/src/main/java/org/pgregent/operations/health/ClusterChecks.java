@@ -67,6 +67,7 @@ final class ClusterChecks {
         }
         findings.addAll(CertificateChecks.witnesses(survey.dcs(), cluster, now));
         findings.addAll(clocks());
+        findings.addAll(new NodeDifferences(survey).findings());
         pendingRestart().ifPresent(findings::add);
         alterSystem().ifPresent(findings::add);
         crossSite().ifPresent(findings::add);

@@ -30,6 +30,7 @@ import org.pgregent.core.port.PostgresException;
 import org.pgregent.host.DiskSpace;
 import org.pgregent.host.ProcessorLoad;
 import org.pgregent.operations.backup.Backups;
+import org.pgregent.operations.events.Webhook;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.health.NodeReport.Fact;
 import org.pgregent.operations.pooler.IncludedPooler;
@@ -64,6 +65,7 @@ public final class NodeChecks {
     private final IncludedPooler pooler;
     private final Backups backups;
     private final PgGenerations generations;
+    private final Webhook webhook;
 
     /** @param configuration returns the current local configuration, which names certificate files */
     public NodeChecks(
@@ -74,7 +76,9 @@ public final class NodeChecks {
             PgClients clients,
             IncludedPooler pooler,
             Backups backups,
-            PgGenerations generations) {
+            PgGenerations generations,
+            Webhook webhook) {
+        this.webhook = webhook;
         this.generations = generations;
         this.backups = backups;
         this.name = name;
@@ -96,6 +100,7 @@ public final class NodeChecks {
         formerData(report);
         disk(report);
         poolers(report);
+        webhook(report);
         diagnostics
                 .ignoredSettings()
                 .forEach(why -> findings.add(warning(
@@ -211,6 +216,15 @@ public final class NodeChecks {
                 "Writes stop in about %d million transactions, to prevent a wraparound of their IDs"
                         .formatted((Integer.MAX_VALUE - age) / 1_000_000),
                 Outage.VACUUM));
+    }
+
+    private void webhook(NodeReport report) {
+        report.facts().add(webhook.isConfigured() ? Fact.HAS_WEBHOOK : Fact.LACKS_WEBHOOK);
+        webhook.failure().ifPresent(why -> report.findings()
+                .add(Finding.notice(
+                        HealthCode.WEBHOOK_FAILING,
+                        "Alerts of " + name + " are waiting, because " + why,
+                        "Correct regent.webhook, and run 'regentctl events --test-webhook'")));
     }
 
     private void poolers(NodeReport report) {

@@ -48,6 +48,8 @@ record NodeReport(
         CERTIFICATE_EXPIRED,
         /** The volume of the data directory is full, so no table can grow. */
         DISK_FULL,
+        HAS_WEBHOOK,
+        LACKS_WEBHOOK,
         /** This agent contains a DCS server. */
         HOSTS_DCS_SERVER,
         /** Some or all commits do not wait until a standby has flushed them. */

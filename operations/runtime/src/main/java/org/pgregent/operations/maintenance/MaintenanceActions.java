@@ -42,7 +42,7 @@ public record MaintenanceActions(Dispatcher dispatcher) {
 
     public void serve() {
         dispatcher.register(Endpoints.MEMBERS, call -> members());
-        dispatcher.register(Endpoints.CHANGE_CONFIG, call -> change(call.request()));
+        dispatcher.register(Endpoints.CHANGE_CONFIG, call -> change(call.request(), call.caller()));
         dispatcher.registerOperation(Endpoints.PAUSE, dispatcher.here(), (request, origin) -> setPause(true, origin));
         dispatcher.registerOperation(Endpoints.RESUME, dispatcher.here(), (request, origin) -> setPause(false, origin));
         dispatcher.registerOperation(Endpoints.ROLLING_RESTART, dispatcher.onLeader(), this::restart);
@@ -56,7 +56,7 @@ public record MaintenanceActions(Dispatcher dispatcher) {
         return dispatcher.cluster();
     }
 
-    private ConfigChanged change(ConfigChange change) throws AdminException {
+    private ConfigChanged change(ConfigChange change, Optional<String> caller) throws AdminException {
         ClusterView seen = cluster().read();
         DynamicConfig before = ClusterAccess.configOf(seen);
         DynamicConfig after = DynamicPatch.applied(before, change.patch());
@@ -67,7 +67,7 @@ public record MaintenanceActions(Dispatcher dispatcher) {
         }
         boolean writes = !change.dryRun() && !after.equals(before);
         if (writes) {
-            cluster().patchConfig(seen, change.patch());
+            cluster().patchConfig(seen, change.patch(), caller);
         }
         List<String> warnings = new ArrayList<>(review.warnings());
         warnings.addAll(Settings.from(after, cluster().local().shortestTtl()).warnings());
@@ -115,7 +115,11 @@ public record MaintenanceActions(Dispatcher dispatcher) {
         Duration limit = cluster().settingsOf(seen).ttl();
         return dispatcher.registry().start(OperationKind.PAUSE, origin, progress -> {
             progress.pointOfNoReturn();
-            cluster().patchConfig(seen, paused ? Map.of("pause", true) : Collections.singletonMap("pause", null));
+            cluster()
+                    .patchConfig(
+                            seen,
+                            paused ? Map.of("pause", true) : Collections.singletonMap("pause", null),
+                            origin.caller());
             String state = "Maintenance mode is " + (paused ? "on" : "off");
             Deadline deadline = Deadline.in(limit);
             for (List<MemberView> unaware = unawareOfPause(paused);

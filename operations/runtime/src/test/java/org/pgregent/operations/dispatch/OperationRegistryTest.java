@@ -44,7 +44,8 @@ class OperationRegistryTest {
         Path file = Files.writeString(
                 StateEntry.OPERATIONS.in(directory),
                 Files.readString(GOLDEN).replace("\"phase\"", "\"later\":7,\"phase\""));
-        try (OperationRegistry registry = new OperationRegistry(new NodeName("n1"), directory)) {
+        try (OperationRegistry registry =
+                new OperationRegistry(new NodeName("n1"), directory, TestAgents.unsavedEvents())) {
             for (int i = 0; i < 2 * OperationRegistry.KEPT_OF_EACH_KIND; i++) {
                 run(registry, progress -> new Completed(""));
             }
@@ -56,7 +57,8 @@ class OperationRegistryTest {
 
     @Test
     void aRefusalAfterThePointOfNoReturnIsAFailure() throws Exception {
-        try (OperationRegistry registry = new OperationRegistry(new NodeName("n1"), directory.resolve("unwritable"))) {
+        try (OperationRegistry registry = new OperationRegistry(
+                new NodeName("n1"), directory.resolve("unwritable"), TestAgents.unsavedEvents())) {
             OperationBody refusing = progress -> {
                 throw new RefusedException("no");
             };

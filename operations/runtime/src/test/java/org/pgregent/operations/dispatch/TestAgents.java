@@ -28,6 +28,8 @@ import org.pgregent.dcs.spi.DcsException;
 import org.pgregent.dcs.spi.Expect;
 import org.pgregent.dcs.testkit.MemoryDcs;
 import org.pgregent.dcs.testkit.MemoryDcsServer;
+import org.pgregent.operations.events.EventLog;
+import org.pgregent.operations.events.EventRecorder;
 import org.pgregent.operations.health.Cycles;
 
 /** The administration API of some agents in one JVM. They share a DCS in memory, and n1 is the leader. */
@@ -116,9 +118,9 @@ public final class TestAgents implements AutoCloseable {
             }
         };
         Dispatcher agent = new Dispatcher(
-                new ClusterAccess(local, new StatusBoard(), dcs, clock, () -> {}),
+                new ClusterAccess(local, new StatusBoard(), dcs, clock, () -> {}, unsavedEvents()),
                 new MemberCalls(me, new Handlers(), transport),
-                new OperationRegistry(me, Files.createDirectories(directory.resolve(name))),
+                new OperationRegistry(me, Files.createDirectories(directory.resolve(name)), unsavedEvents()),
                 new ApiSecurity(() -> authenticates, () -> false));
         agents.add(agent);
         runCycles();
@@ -139,5 +141,10 @@ public final class TestAgents implements AutoCloseable {
     @Override
     public void close() {
         agents.forEach(agent -> agent.registry().close());
+    }
+
+    /** Returns a recorder whose events are never saved. */
+    public static EventRecorder unsavedEvents() {
+        return new EventRecorder(new NodeName("n1"), new EventLog(Path.of("/nonexistent")));
     }
 }
