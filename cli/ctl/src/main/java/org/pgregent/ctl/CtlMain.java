@@ -78,7 +78,16 @@ public final class CtlMain {
             new Group("Connect", List.of("url", "dsn", "query", "pooler")),
             new Group(
                     "Change the primary, or restart",
-                    List.of("switchover", "failover", "pause", "resume", "restart", "reinit", "rollout", "flush")),
+                    List.of(
+                            "switchover",
+                            "failover",
+                            "maintenance",
+                            "pause",
+                            "resume",
+                            "restart",
+                            "reinit",
+                            "rollout",
+                            "flush")),
             new Group("Configure", List.of("show-config", "edit-config", "reload", "check")),
             new Group("Back up, restore and upgrade", List.of("backup", "restore", "upgrade")),
             new Group(
@@ -184,8 +193,8 @@ public final class CtlMain {
         List<String> named = COMMANDS.stream().filter(arguments::contains).toList();
         (named.isEmpty() ? COMMANDS : named).forEach(name -> model.addSubcommand(name, command(name)));
 
-        if (arguments.contains(RestartCommand.ROLLING)) {
-            // patronictl's restart requires CLUSTER. A default makes it optional for our own option only.
+        if (arguments.contains(RestartCommand.ROLLING) || arguments.contains(RestartCommand.AGENTS)) {
+            // patronictl's restart requires CLUSTER. A default makes it optional for our own options only.
             model.setDefaultValueProvider(argument -> argument.paramLabel().equals("CLUSTER") ? "" : null);
         }
         model.getHelpSectionMap().remove(UsageMessageSpec.SECTION_KEY_COMMAND_LIST_HEADING);
@@ -233,6 +242,7 @@ public final class CtlMain {
             case "query" -> new QueryCommand();
             case "switchover" -> new SwitchoverCommand();
             case "failover" -> new FailoverCommand();
+            case "maintenance" -> new MaintenanceCommand();
             case "pause" -> new PauseCommand();
             case "resume" -> new ResumeCommand();
             case "restart" -> new RestartCommand();

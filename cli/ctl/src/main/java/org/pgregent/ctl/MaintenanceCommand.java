@@ -1,98 +1,68 @@
 package org.pgregent.ctl;
 
-import java.io.IOException;
-import java.time.Duration;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import org.pgregent.ctl.client.Cluster;
-import org.pgregent.ctl.client.ClusterState;
+import org.pgregent.admin.model.AdminException;
+import org.pgregent.admin.model.MaintenanceEnd;
+import org.pgregent.admin.model.MaintenanceStart;
 import org.pgregent.ctl.client.CtlException;
-import org.pgregent.ctl.client.LoopWait;
-import org.pgregent.ctl.client.Member;
-import org.pgregent.ctl.client.MemberApi;
-import org.pgregent.ctl.client.MemberApi.Answer;
-import org.pgregent.host.Deadline;
-import org.pgregent.host.net.FailureMessages;
+import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Turns maintenance mode (pause) on or off through the first reachable member. */
-abstract class MaintenanceCommand extends CtlCommand {
+@Command(
+        name = "maintenance",
+        description = {
+            "Take a machine out of service for a reboot, or return it.",
+            "",
+            "'start' switches over if the node is the primary, keeps new reads and"
+                    + " planned switchovers away from it, and returns when it may be rebooted."
+                    + " Automatic failover stays on, and may still choose this node if no other can take over."
+                    + " 'end' waits until the node has caught up. Both may be repeated."
+        },
+        footer = {"", "  regentctl maintenance start n2", "  regentctl maintenance end n2"})
+final class MaintenanceCommand extends AdminCommand {
+    private enum Step {
+        start,
+        end
+    }
 
-    private final boolean pause;
+    @Parameters(index = "0", paramLabel = "ACTION", description = "One of ${COMPLETION-CANDIDATES}.")
+    private Step step = Step.start;
 
-    @Parameters(paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
+    @Parameters(index = "1", paramLabel = "NODE", description = "The name of a member or a witness.")
+    private String node = "";
+
+    @Parameters(index = "2", paramLabel = "CLUSTER", arity = "0..1", description = CLUSTER)
     private Optional<String> name = Optional.empty();
 
-    @Option(names = "--wait", description = "Wait until all members have applied the change.")
-    private boolean wait;
+    @Option(
+            names = "--accept-quorum-loss",
+            description = "With start: go on although the DCS has no majority without this machine,"
+                    + " so that writes stop while it is down.")
+    private boolean acceptQuorumLoss;
 
-    MaintenanceCommand(boolean pause) {
-        this.pause = pause;
-    }
+    @Option(
+            names = "--accept-no-synchronous-standby",
+            description = "With start: go on although commits then have no second copy or, in strict mode, wait.")
+    private boolean acceptNoSynchronousStandby;
+
+    @Option(
+            names = "--no-wait",
+            description = "With end: only remove the mark, as for a machine that is gone for good.")
+    private boolean noWait;
 
     @Override
-    final int run() throws CtlException {
-        Cluster cluster = cluster(name);
-        ClusterState state = cluster.state();
-        if (state.paused() == pause) {
-            throw new CtlException(pause ? "Cluster is already paused" : "Cluster is not paused");
-        }
-        confirm(state);
-        Map<String, Object> change = new HashMap<>();
-        change.put("pause", pause ? true : null);
-        Answer answer = patchFirstReachable(state, change);
-        if (!answer.isOk()) {
-            terminal().println("Failed: " + (pause ? "pause" : "resume") + " cluster management " + answer.describe());
-            return 0;
-        }
-        if (wait) {
-            terminal()
-                    .println("'" + (pause ? "pause" : "resume")
-                            + "' request sent, waiting until it is recognized by all nodes");
-            awaitPauseState(cluster);
-        }
-        terminal().println("Success: cluster management is " + (pause ? "paused" : "resumed"));
-        return 0;
-    }
-
-    /** Subclasses override this to ask the operator for confirmation before anything is changed. */
-    void confirm(ClusterState state) throws CtlException {}
-
-    private Answer patchFirstReachable(ClusterState state, Map<String, Object> change) throws CtlException {
-        for (Member member : state.leaderFirst()) {
-            if (member.api().isPresent()) {
-                try {
-                    return connector()
-                            .api()
-                            .send(
-                                    "PATCH",
-                                    member.api().get() + "/config",
-                                    Optional.of(change),
-                                    MemberApi.SHORT_TIMEOUT);
-                } catch (IOException e) {
-                    terminal().printError("Member " + member.name() + " is not accessible: " + FailureMessages.of(e));
-                }
+    Object perform() throws CtlException, AdminException, InterruptedException {
+        if (step == Step.start) {
+            if (noWait) {
+                throw new CtlException("--no-wait is an option of 'maintenance end'");
             }
+            return show(admin(lastKnownState(name))
+                    .startMaintenance(new MaintenanceStart(node, acceptQuorumLoss, acceptNoSynchronousStandby)));
         }
-        throw new CtlException("Can not find accessible cluster member");
-    }
-
-    /** Waits until all members report the new pause state, for at most one HA cycle (loop_wait + 1 s). */
-    private void awaitPauseState(Cluster cluster) throws CtlException {
-        long seconds = LoopWait.of(cluster) + 1;
-        Deadline deadline = Deadline.in(Duration.ofSeconds(seconds));
-        List<String> unaware = cluster.membersUnawareOfPause(pause);
-        while (!unaware.isEmpty() && !deadline.hasPassed()) {
-            terminal().sleep(Duration.ofMillis(250));
-            unaware = cluster.membersUnawareOfPause(pause);
+        if (acceptQuorumLoss || acceptNoSynchronousStandby) {
+            throw new CtlException("the --accept options belong to 'maintenance start'");
         }
-        if (!unaware.isEmpty()) {
-            terminal()
-                    .printError(String.join(", ", unaware) + " members didn't recognized pause state after " + seconds
-                            + " seconds");
-        }
+        return show(admin(cluster(name).state()).endMaintenance(new MaintenanceEnd(node, noWait)));
     }
 }

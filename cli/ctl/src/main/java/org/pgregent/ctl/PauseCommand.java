@@ -12,7 +12,7 @@ import picocli.CommandLine.Command;
                     + " there is no automatic failover."
         },
         footer = {"", "  regentctl pause --wait && apt-get upgrade && regentctl resume --wait"})
-final class PauseCommand extends MaintenanceCommand {
+final class PauseCommand extends PauseChangeCommand {
 
     PauseCommand() {
         super(true);

@@ -8,6 +8,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
+import org.pgregent.admin.Admin;
 import org.pgregent.admin.Operation;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.ClusterMembers;
@@ -26,6 +27,7 @@ import org.pgregent.ctl.client.CtlException;
 import org.pgregent.ctl.client.Member;
 import org.pgregent.ctl.client.MemberApi;
 import org.pgregent.ctl.client.MemberApi.Answer;
+import org.pgregent.ctl.client.Roles;
 import org.pgregent.ctl.console.ScheduleParser;
 import org.pgregent.host.net.FailureMessages;
 import org.pgregent.operations.maintenance.MemberListing;
@@ -46,12 +48,14 @@ import picocli.CommandLine.Option;
             "",
             "  regentctl restart --rolling                      all members, with a drained switchover",
             "  regentctl restart --rolling --pending            only members with a pending restart",
+            "  regentctl restart --agents                       the agents, after installing a new package",
             "  regentctl restart main -r replica --force        all standbys, without confirmation",
             "  regentctl restart main node1 --scheduled 2030-01-31T03:00"
         })
 final class RestartCommand extends CtlCommand {
 
     static final String ROLLING = "--rolling";
+    static final String AGENTS = "--agents";
     private static final Pattern VERSION = Pattern.compile("\\d+\\.\\d+(\\.\\d+)?");
 
     /**
@@ -100,8 +104,17 @@ final class RestartCommand extends CtlCommand {
                     + " which restarts the former primary. Stop at the first problem. CLUSTER may be omitted.")
     private boolean rolling;
 
+    @Option(
+            names = AGENTS,
+            description = "Restart the agents instead, one at a time, to activate a newly installed package."
+                    + " PostgreSQL closes no connection. CLUSTER may be omitted.")
+    private boolean agents;
+
     @Override
     int run() throws CtlException, AdminException, InterruptedException {
+        if (agents) {
+            return restartAgents();
+        }
         if (rolling && (any || scheduled.isPresent() || version.isPresent() || timeout.isPresent())) {
             throw new CtlException("--rolling cannot be combined with --any, --scheduled, --pg-version or --timeout");
         }
@@ -138,6 +151,22 @@ final class RestartCommand extends CtlCommand {
             exit = Math.max(exit, restart(member, body, at.isPresent()));
         }
         return exit;
+    }
+
+    private int restartAgents() throws CtlException, AdminException, InterruptedException {
+        boolean selects =
+                any || pending || version.isPresent() || !selection.members.isEmpty() || selection.role != Roles.any;
+        boolean concernsPostgres = rolling || noDrain || scheduled.isPresent() || timeout.isPresent();
+        if (selects || concernsPostgres) {
+            throw new CtlException("--agents restarts all agents now, and can be combined only with --force");
+        }
+        Admin admin =
+                admin(cluster(selection.cluster.filter(name -> !name.isEmpty())).state());
+        if (!selection.force && !terminal().confirm("Automatic failover is paused meanwhile. Restart the agents?")) {
+            throw new CtlException("Aborted restart");
+        }
+        show(admin.restartAgents());
+        return 0;
     }
 
     private int restartRolling(Cluster cluster, ClusterState state, List<Member> chosen)

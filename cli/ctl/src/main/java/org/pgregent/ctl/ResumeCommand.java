@@ -15,7 +15,7 @@ import picocli.CommandLine.Option;
             "",
             "Check the cluster first: a manually stopped server will be started, and a diverged server will be rewound."
         })
-final class ResumeCommand extends MaintenanceCommand {
+final class ResumeCommand extends PauseChangeCommand {
 
     @Option(names = "--force", description = "Do not ask if the primary has no agent.")
     private boolean force;

@@ -20,6 +20,8 @@ import java.util.stream.Collectors;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
 import org.pgregent.config.schema.ConfigException;
+import org.pgregent.core.model.AgentRestart;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.ctl.client.Cluster;
 import org.pgregent.ctl.client.ClusterConnector;
 import org.pgregent.ctl.client.ClusterState;
@@ -362,7 +364,9 @@ final class Rotation {
      */
     private void pause() throws IOException {
         try (ClusterConnector connector = SetupCommand.connector(config)) {
-            if (!NodeRotation.isPaused(sharedConfig(connector).document())) {
+            Map<String, Object> dynamic = sharedConfig(connector).document();
+            // A restart of the agents would end its own pause in the middle of the rotation.
+            if (!NodeRotation.isPaused(dynamic) || AgentRestart.ownsPause(new DynamicConfig(dynamic))) {
                 pending.notePause();
                 setPause(connector, true);
             }

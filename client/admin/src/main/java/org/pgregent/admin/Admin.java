@@ -23,6 +23,8 @@ import org.pgregent.admin.model.EventList;
 import org.pgregent.admin.model.GenerationStatus;
 import org.pgregent.admin.model.HealthReport;
 import org.pgregent.admin.model.InPlaceRequest;
+import org.pgregent.admin.model.MaintenanceEnd;
+import org.pgregent.admin.model.MaintenanceStart;
 import org.pgregent.admin.model.ManualFailover;
 import org.pgregent.admin.model.NewLeader;
 import org.pgregent.admin.model.OperationList;
@@ -156,6 +158,34 @@ public final class Admin {
     /** Restarts the standbys one at a time, and then switches over. */
     public Operation<Completed> rollingRestart(RestartRequest request) throws AdminException, InterruptedException {
         return start(Endpoints.ROLLING_RESTART, request, Completed.class);
+    }
+
+    /** Restarts the agents one at a time, which activates a newly installed version. PostgreSQL keeps running. */
+    public Operation<Completed> restartAgents() throws AdminException, InterruptedException {
+        return start(Endpoints.RESTART_AGENTS, new Empty(), Completed.class);
+    }
+
+    /**
+     * Moves the leader role and the reads away from a machine. When the operation has succeeded, the machine may be
+     * rebooted.
+     */
+    public Operation<Completed> startMaintenance(String node) throws AdminException, InterruptedException {
+        return startMaintenance(new MaintenanceStart(node, false, false));
+    }
+
+    /** Prepares a machine for a reboot, with these options. */
+    public Operation<Completed> startMaintenance(MaintenanceStart request) throws AdminException, InterruptedException {
+        return start(Endpoints.START_MAINTENANCE, request, Completed.class);
+    }
+
+    /** Waits until a machine has caught up, and returns it to service. */
+    public Operation<Completed> endMaintenance(String node) throws AdminException, InterruptedException {
+        return endMaintenance(new MaintenanceEnd(node, false));
+    }
+
+    /** Returns a machine to service, with these options. */
+    public Operation<Completed> endMaintenance(MaintenanceEnd request) throws AdminException, InterruptedException {
+        return start(Endpoints.END_MAINTENANCE, request, Completed.class);
     }
 
     /** Says where the backups go, and whether that repository is trusted. */

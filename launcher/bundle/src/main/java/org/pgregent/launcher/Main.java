@@ -300,6 +300,7 @@ public final class Main implements Callable<Integer> {
                         System.getenv()),
                 () -> run(
                         new Node(config, catalog, this::rereadConfig, next -> AgentProcess.reconfigureLog(next.log()))
+                                .inOwnProcess(System.getenv())
                                 .afterFault(Main::haltSoon),
                         config.log()));
     }

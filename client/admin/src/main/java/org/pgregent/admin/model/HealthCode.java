@@ -84,6 +84,10 @@ public enum HealthCode {
 
     PAUSED_WITHOUT_AGENT("pause"),
     PAUSED("pause"),
+    AGENTS_RESTARTING("pause"),
+    AGENT_RESTART_WITHOUT_PRIMARY("pause"),
+
+    NODE_IN_MAINTENANCE("maintenance"),
 
     RESTART_PENDING("pending_restart"),
 

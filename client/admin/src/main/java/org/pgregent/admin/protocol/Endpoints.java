@@ -24,6 +24,8 @@ import org.pgregent.admin.model.EventList;
 import org.pgregent.admin.model.GenerationStatus;
 import org.pgregent.admin.model.HealthReport;
 import org.pgregent.admin.model.InPlaceRequest;
+import org.pgregent.admin.model.MaintenanceEnd;
+import org.pgregent.admin.model.MaintenanceStart;
 import org.pgregent.admin.model.ManualFailover;
 import org.pgregent.admin.model.NewLeader;
 import org.pgregent.admin.model.OperationList;
@@ -115,6 +117,18 @@ public final class Endpoints {
     /** Restarts the standbys one at a time, and then switches over. */
     public static final Endpoint<RestartRequest, OperationStatus> ROLLING_RESTART =
             start("rolling-restart", ADMINISTRATOR, RestartRequest.class, Completed.class);
+
+    /** Restarts the agents one at a time, which activates a newly installed version. PostgreSQL keeps running. */
+    public static final Endpoint<Empty, OperationStatus> RESTART_AGENTS =
+            start("agent-restart", ADMINISTRATOR, Empty.class, Completed.class);
+
+    /** Moves the leader role and the reads away from a machine, and ends when that machine may be rebooted. */
+    public static final Endpoint<MaintenanceStart, OperationStatus> START_MAINTENANCE =
+            start("maintenance/start", ADMINISTRATOR, MaintenanceStart.class, Completed.class);
+
+    /** Waits until a machine has caught up, and returns it to service. */
+    public static final Endpoint<MaintenanceEnd, OperationStatus> END_MAINTENANCE =
+            start("maintenance/end", ADMINISTRATOR, MaintenanceEnd.class, Completed.class);
 
     /** Says which repository this agent uses, and whether it is trusted. */
     public static final Endpoint<Empty, RepositoryStatus> REPOSITORY =

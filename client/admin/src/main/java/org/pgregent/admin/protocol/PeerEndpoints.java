@@ -155,6 +155,22 @@ public final class PeerEndpoints {
     /** Names a version of the /config key. */
     public record ConfigVersion(String version) {}
 
+    /**
+     * The process of a member's agent.
+     *
+     * @param id changes with each start
+     * @param ready whether it reaches the DCS, and its PostgreSQL runs
+     */
+    public record RunningAgent(String id, String version, boolean ready) {}
+
+    /** Describes the agent's process. */
+    public static final Endpoint<Empty, RunningAgent> AGENT =
+            get("peer/agent", ADMINISTRATOR, Empty.class, RunningAgent.class);
+
+    /** Describes the agent's process, or refuses if the agent would not come back after an exit. */
+    public static final Endpoint<Empty, RunningAgent> CHECK_RESTART =
+            get("peer/restart-check", ADMINISTRATOR, Empty.class, RunningAgent.class);
+
     /** Returns the events that this member has recorded or received after a position. */
     public static final Endpoint<EventCursor, EventPage> READ_EVENTS =
             post("peer/events/read", ADMINISTRATOR, EventCursor.class, EventPage.class);

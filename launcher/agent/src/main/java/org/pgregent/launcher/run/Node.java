@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -29,10 +30,12 @@ import org.pgregent.host.AsUser;
 import org.pgregent.operations.backup.BackupRecords;
 import org.pgregent.operations.backup.Backups;
 import org.pgregent.operations.backup.Observation;
+import org.pgregent.operations.dispatch.Dispatcher;
 import org.pgregent.operations.dispatch.OperationRegistry;
 import org.pgregent.operations.events.EventService;
 import org.pgregent.operations.events.Webhook;
 import org.pgregent.operations.generation.PgGenerations;
+import org.pgregent.operations.maintenance.AgentRestarts;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
 import org.pgregent.pg.GuardProcess;
@@ -67,6 +70,7 @@ public final class Node implements NodeLifecycle {
     private Optional<Runnable> onListening = Optional.empty();
     private Optional<MembersSocket> socket = Optional.empty();
     private Optional<EventService> events = Optional.empty();
+    private Supervision supervision;
     private Runnable afterFault = () -> {};
     private final AtomicReference<Error> otherThreadsError = new AtomicReference<>();
 
@@ -79,6 +83,7 @@ public final class Node implements NodeLifecycle {
         this.reloadListener = reloadListener;
         this.config = config;
         this.hints = config.hints(catalog);
+        this.supervision = new Supervision(Optional.empty(), source, catalog);
         this.reload = new ConfigReloader(source, catalog, config, this::reconfigure);
         this.injector = Guice.createInjector(Stage.DEVELOPMENT, new Wiring(config, reload::run));
         this.waker = injector.getInstance(Waker.class);
@@ -103,6 +108,12 @@ public final class Node implements NodeLifecycle {
      */
     public Node afterFault(Runnable callback) {
         afterFault = callback;
+        return this;
+    }
+
+    /** Declares that this agent has a process of its own, with this environment. Must be called before {@link #run}. */
+    public Node inOwnProcess(Map<String, String> environment) {
+        supervision = supervision.declaredIn(environment);
         return this;
     }
 
@@ -297,6 +308,9 @@ public final class Node implements NodeLifecycle {
             LOG.debug("Created the service registration {} and the pooler client {}", services, clients);
             created.statusBoard().onCycle(cycle -> credentials.orElseThrow().onCycle(cycle, services::registerAgain));
             requireValidCredentials(postgres);
+            AgentRestarts restarts = new AgentRestarts(injector.getInstance(Dispatcher.class), supervision::obstacle);
+            restarts.serve();
+            supervision.exitCode().ifPresent(code -> created.allowRestart(restarts.process()));
             RestServer early = rest.get();
             if (early == null) {
                 rest.set(RestServer.start(config.rest(), restApi()));
@@ -324,7 +338,9 @@ public final class Node implements NodeLifecycle {
                 injector.getInstance(ManagedPostmaster.class)
                         .forgetIfPaused(created.statusBoard().last());
             }
-            return code;
+            return code == 0 && created.isToldToRestart()
+                    ? supervision.exitCode().orElseThrow()
+                    : code;
         } catch (IOException | PostgresException e) {
             throw new ConfigException(e.getMessage());
         }

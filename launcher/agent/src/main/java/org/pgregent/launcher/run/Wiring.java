@@ -40,6 +40,7 @@ import org.pgregent.operations.events.EventRecorder;
 import org.pgregent.operations.generation.GenerationActions;
 import org.pgregent.operations.generation.PgGenerations;
 import org.pgregent.operations.health.Health;
+import org.pgregent.operations.maintenance.MachineMaintenance;
 import org.pgregent.operations.maintenance.MaintenanceActions;
 import org.pgregent.operations.maintenance.NodeConfigCheck;
 import org.pgregent.operations.pooler.IncludedPooler;
@@ -314,6 +315,7 @@ final class Wiring extends AbstractModule {
         HandoverApi handovers = HandoverApi.over(operations, local.shortestTtl());
         new HandoverActions(dispatcher, handovers).serve();
         new MaintenanceActions(dispatcher).serve();
+        new MachineMaintenance(dispatcher).serve();
         new BackupActions(dispatcher, backups).serve();
         new GenerationActions(dispatcher, generations).serve();
         dispatcher.register(

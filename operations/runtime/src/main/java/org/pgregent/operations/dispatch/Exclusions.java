@@ -15,17 +15,23 @@ public final class Exclusions {
     public static final Set<OperationKind> OF_COPIES =
             Set.of(OperationKind.DRILL, OperationKind.RESTORE_COPY, OperationKind.DISCARD_COPY);
 
-    /** The operations that restart the PostgreSQL servers. */
+    /** The operations that restart the PostgreSQL servers, their agents or their machines. */
     private static final Set<OperationKind> OF_SERVERS = Set.of(
             OperationKind.UPGRADE,
             OperationKind.UPGRADE_BACK,
             OperationKind.REPLACE_CLUSTER,
             OperationKind.ROLLING_RESTART,
+            OperationKind.AGENT_RESTART,
+            OperationKind.MAINTENANCE_START,
             OperationKind.ENABLE_BACKUPS);
 
     /** Several operations of each of these kinds may run at once. A failover, in particular, must never wait. */
-    private static final Set<OperationKind> CONCURRENT =
-            Set.of(OperationKind.PLAN, OperationKind.PAUSE, OperationKind.FAILOVER, OperationKind.DISCARD_OLD_DATA);
+    private static final Set<OperationKind> CONCURRENT = Set.of(
+            OperationKind.PLAN,
+            OperationKind.PAUSE,
+            OperationKind.MAINTENANCE_END,
+            OperationKind.FAILOVER,
+            OperationKind.DISCARD_OLD_DATA);
 
     private Exclusions() {}
 

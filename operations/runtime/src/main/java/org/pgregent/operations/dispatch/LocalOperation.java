@@ -67,9 +67,11 @@ final class LocalOperation implements Progress {
     LocalOperation(OperationRegistry.Saved saved) {
         this.status = saved.status();
         otherIds.addAll(saved.otherIds());
-        if (status.isRunning()) {
-            end(Phase.UNKNOWN, Optional.empty(), Optional.of(interruption()));
-        }
+    }
+
+    /** Ends an operation that the previous agent did not finish. */
+    void abandon() {
+        end(Phase.UNKNOWN, Optional.empty(), Optional.of(interruption()));
         ended.countDown();
     }
 

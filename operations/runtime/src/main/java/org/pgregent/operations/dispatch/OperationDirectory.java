@@ -36,7 +36,13 @@ public record OperationDirectory(
      * kinds.
      */
     public static final Set<OperationKind> WITHOUT_PASSWORD = Set.of(
-            OperationKind.SWITCHOVER, OperationKind.FAILOVER, OperationKind.PAUSE, OperationKind.ROLLING_RESTART);
+            OperationKind.SWITCHOVER,
+            OperationKind.FAILOVER,
+            OperationKind.PAUSE,
+            OperationKind.ROLLING_RESTART,
+            OperationKind.AGENT_RESTART,
+            OperationKind.MAINTENANCE_START,
+            OperationKind.MAINTENANCE_END);
 
     void serve() {
         Handlers handlers = members.handlers();
@@ -80,6 +86,8 @@ public record OperationDirectory(
     private OperationStatus find(Call<OperationRef> call) throws AdminException, InterruptedException {
         OperationRef wanted = call.request();
         Optional<OperationStatus> found = registry.find(wanted.id());
+        // The shutdown has interrupted the operation, but the next agent may continue it.
+        registry.requireOpen();
         if (found.isEmpty() && call.only().isEmpty()) {
             found = wanted.member().isPresent()
                     ? Optional.of(onMember(wanted.member().get(), wanted))

@@ -3,6 +3,7 @@ package org.pgregent.operations.dispatch;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -59,6 +60,7 @@ public final class OperationRegistry implements AutoCloseable {
     private final Audit audit;
     private final Lock fileLock = new ReentrantLock();
     private final List<LocalOperation> operations = new CopyOnWriteArrayList<>();
+    private final List<Saved> toContinue = new ArrayList<>();
     private volatile boolean closed;
 
     public OperationRegistry(NodeName member, Path stateDir, Audit audit) {
@@ -68,14 +70,43 @@ public final class OperationRegistry implements AutoCloseable {
         try {
             for (Saved saved :
                     FORMAT.read(file).map(History::operations).orElse(Map.of()).values()) {
-                LocalOperation earlier = new LocalOperation(saved);
-                operations.add(earlier);
-                if (saved.status().isRunning()) {
-                    audit.operation(earlier.status(), Optional.empty());
-                }
+                load(saved);
             }
         } catch (IOException e) {
             LOG.warn("The history of earlier operations is lost, because {} cannot be read: {}", file, e.getMessage());
+        }
+    }
+
+    private void load(Saved saved) {
+        boolean interrupted = saved.status().isRunning();
+        if (interrupted && saved.status().kind() == OperationKind.AGENT_RESTART) {
+            toContinue.add(saved);
+            return;
+        }
+        LocalOperation earlier = new LocalOperation(saved);
+        operations.add(earlier);
+        if (interrupted) {
+            earlier.abandon();
+            audit.operation(earlier.status(), Optional.empty());
+        }
+    }
+
+    /**
+     * Continues the restart of the agents, if the previous agent was running one. No other operation survives its
+     * agent.
+     */
+    public synchronized void continueAgentRestart(OperationBody body) {
+        for (Saved saved : toContinue) {
+            LocalOperation operation = new LocalOperation(saved);
+            operations.add(operation);
+            run(operation, body);
+        }
+        toContinue.clear();
+    }
+
+    void requireOpen() throws RefusedException {
+        if (closed) {
+            throw new RefusedException(Reason.UNAVAILABLE, "the agent of " + member + " is shutting down");
         }
     }
 
@@ -94,9 +125,7 @@ public final class OperationRegistry implements AutoCloseable {
 
     private synchronized OperationStatus start(
             OperationKind kind, Origin origin, Predicate<Origin> fits, OperationBody body) throws AdminException {
-        if (closed) {
-            throw new RefusedException(Reason.UNAVAILABLE, "the agent of " + member + " is shutting down");
-        }
+        requireOpen();
         Optional<OperationStatus> earlier = origin.id().flatMap(this::find);
         if (earlier.isPresent()) {
             return origin.repeating(earlier.get());

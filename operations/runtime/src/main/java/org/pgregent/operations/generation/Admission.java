@@ -11,6 +11,7 @@ import org.pgregent.core.model.GenerationKey;
 import org.pgregent.core.model.GenerationKey.Stage;
 import org.pgregent.core.model.GenerationRequest.Kind;
 import org.pgregent.core.model.Lsn;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.NodeView;
@@ -99,6 +100,8 @@ record Admission(ClusterView cluster, Settings settings, NodeView node) {
 
     void ofUpgrade() throws RefusedException {
         ofAnyChange(Kind.UPGRADE);
+        Optional<String> marked = MaintenanceMarks.in(cluster).obstacle();
+        require(marked.isEmpty(), marked.orElse(""));
         require(
                 primary().equals(Optional.of(node.name())),
                 node.name() + " is not running as the primary: see 'regentctl health'");

@@ -19,6 +19,7 @@ import org.pgregent.admin.model.HealthCode;
 import org.pgregent.admin.model.HealthProblem;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.CrossSite;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.StandbyCluster;
@@ -66,6 +67,7 @@ final class ClusterChecks {
                             + " as the leader, and copy its data directory: its agent would discard its commits"));
         }
         findings.addAll(CertificateChecks.witnesses(survey.dcs(), cluster, now));
+        findings.addAll(new PlannedWork(survey).marks());
         findings.addAll(clocks());
         findings.addAll(new NodeDifferences(survey).findings());
         pendingRestart().ifPresent(findings::add);
@@ -129,7 +131,7 @@ final class ClusterChecks {
         List<Finding> findings = new ArrayList<>();
         boolean paused = survey.cycle().orElseThrow().settings().paused();
         if (paused) {
-            findings.add(pause());
+            findings.add(new PlannedWork(survey).pause());
         }
         Set<String> lost = survey.lost();
         for (String name : lost) {
@@ -164,19 +166,14 @@ final class ClusterChecks {
         return findings;
     }
 
-    private Finding pause() {
-        boolean unattended = cluster.members().stream().anyMatch(MemberView::followsOutside)
-                || survey.serving().stream().anyMatch(survey.silent()::contains);
-        if (unattended) {
-            return warning(
-                    HealthCode.PAUSED_WITHOUT_AGENT,
-                    "The cluster is paused, and the primary runs without an agent",
-                    "Start its agent before 'regentctl resume', or there will be two primaries");
-        }
-        return warning(HealthCode.PAUSED, "The cluster is paused", "Run 'regentctl resume' after the maintenance");
-    }
-
     private Finding absentMember(String name) {
+        if (MaintenanceMarks.in(cluster).has(name)) {
+            return warning(
+                            HealthCode.MEMBER_DOWN,
+                            name + " is down for maintenance",
+                            "Wait for its reboot, or start it")
+                    .about(name);
+        }
         String remedy = "Start " + name;
         if (survey.isEmbedded()) {
             remedy += " or, if it is gone for good, run 'regentctl remove-node " + name + "'";

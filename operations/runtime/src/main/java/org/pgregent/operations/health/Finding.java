@@ -57,6 +57,7 @@ public record Finding(
         LAG,
         SYNCHRONOUS_STANDBY,
         FAILOVER,
+        MAINTENANCE,
         RECOVERY,
         POOLER,
         SLOT,

@@ -27,6 +27,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Settings;
 import org.pgregent.host.Deadline;
@@ -36,7 +37,7 @@ import org.pgregent.operations.dispatch.Exclusions;
 import org.pgregent.operations.dispatch.MemberCalls;
 import org.pgregent.operations.dispatch.Origin;
 
-/** Serves the list of members, maintenance mode, configuration changes and rolling restarts. */
+/** Serves the list of members, the pause, configuration changes and rolling restarts. */
 public record MaintenanceActions(Dispatcher dispatcher) {
     private static final Duration POLL = Duration.ofMillis(250);
 
@@ -141,6 +142,7 @@ public record MaintenanceActions(Dispatcher dispatcher) {
     }
 
     private OperationStatus restart(RestartRequest request, Origin origin) throws AdminException {
+        requireNoMarks(cluster().read());
         requireAlone(OperationKind.ROLLING_RESTART);
         return dispatcher.registry().start(OperationKind.ROLLING_RESTART, origin, servers(request)::restart);
     }
@@ -165,5 +167,12 @@ public record MaintenanceActions(Dispatcher dispatcher) {
                 all.operations().stream()
                         .filter(other -> !other.member().equals(me))
                         .toList());
+    }
+
+    static void requireNoMarks(ClusterView cluster) throws RefusedException {
+        Optional<String> obstacle = MaintenanceMarks.in(cluster).obstacle();
+        if (obstacle.isPresent()) {
+            throw new RefusedException(obstacle.get());
+        }
     }
 }
