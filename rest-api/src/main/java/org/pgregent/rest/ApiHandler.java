@@ -46,8 +46,11 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
 
     /** The actions of the administration API that are served while a new agent waits for the DCS. */
-    private static final Set<String> WITHOUT_DCS =
-            Set.of(Endpoints.EVENTS.path(), PeerEndpoints.READ_EVENTS.path(), PeerEndpoints.ANNOUNCE_EVENTS.path());
+    private static final Set<String> WITHOUT_DCS = Set.of(
+            Endpoints.EVENTS.path(),
+            Endpoints.REPORT.path(),
+            PeerEndpoints.READ_EVENTS.path(),
+            PeerEndpoints.ANNOUNCE_EVENTS.path());
 
     /** These requests change nothing, and would fill the log. */
     private static final Set<String> FREQUENT = Set.of(

@@ -53,6 +53,10 @@ public final class Logs {
         };
     }
 
+    public static synchronized List<String> recent() {
+        return List.copyOf(RECENT);
+    }
+
     static String nameOf(Map<String, ?> query) {
         return switch (String.valueOf(query.get("of"))) {
             case "postgres" -> "log of PostgreSQL";

@@ -74,6 +74,7 @@ public final class CtlMain {
                             "logs",
                             "explain",
                             "history",
+                            "report",
                             "version")),
             new Group("Connect", List.of("url", "dsn", "query", "pooler")),
             new Group(
@@ -232,6 +233,7 @@ public final class CtlMain {
             case "health" -> new HealthCommand();
             case "operations" -> new OperationsCommand();
             case "events" -> new EventsCommand();
+            case "report" -> new ReportCommand();
             case "page" -> new PageCommand();
             case "logs" -> new LogsCommand();
             case "pooler" -> new PoolerCommand();

@@ -33,6 +33,7 @@ import org.pgregent.admin.model.OutcomeUnknownException;
 import org.pgregent.admin.model.Plan;
 import org.pgregent.admin.model.RefusedException;
 import org.pgregent.admin.model.ReplaceRequest;
+import org.pgregent.admin.model.ReportWritten;
 import org.pgregent.admin.model.RepositoryStatus;
 import org.pgregent.admin.model.RestartRequest;
 import org.pgregent.admin.model.RestoreTarget;
@@ -110,6 +111,16 @@ public final class Admin {
      */
     public EventList events() throws AdminException, InterruptedException {
         return agents.send(Endpoints.EVENTS, Call.of(new Empty()));
+    }
+
+    /**
+     * Writes a ZIP archive for a bug report, from all members that answer. It has names and addresses, but neither
+     * secrets nor SQL text. This also works without a quorum.
+     *
+     * @param file a new file, which only its owner may read
+     */
+    public ReportWritten writeReport(Path file) throws AdminException, IOException, InterruptedException {
+        return ReportArchive.collect(agents).writeTo(file);
     }
 
     /** Makes every member send a message to its webhook, and throws unless all have succeeded. */

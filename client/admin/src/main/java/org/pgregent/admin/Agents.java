@@ -38,7 +38,9 @@ final class Agents {
 
     <Q extends Record, R extends Record> R send(Endpoint<Q, R> endpoint, Call<Q> call)
             throws AdminException, InterruptedException {
-        boolean slow = endpoint.method() == Endpoint.Method.POST || endpoint.equals(Endpoints.BACKUPS);
+        boolean slow = endpoint.method() == Endpoint.Method.POST
+                || endpoint.equals(Endpoints.BACKUPS)
+                || endpoint.equals(Endpoints.REPORT);
         List<RefusedException> refusals = new ArrayList<>();
         int first = preferred;
         for (int i = 0; i < all.size(); i++) {

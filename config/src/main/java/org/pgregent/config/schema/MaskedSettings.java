@@ -12,8 +12,9 @@ import org.jspecify.annotations.Nullable;
  * also hides every text that merely could contain one: commands, and settings that it does not know.
  */
 public final class MaskedSettings {
-    private static final Pattern MAY_BE_SECRET = Pattern.compile(
-            "(?i).*(command|conninfo|callbacks|post_|pre_promote|before_stop|headers|pgbackrest|basebackup|query|url|proxy$).*");
+    private static final Pattern MAY_BE_SECRET =
+            Pattern.compile("(?i).*(command|conninfo|callbacks|post_|pre_promote|before_stop"
+                    + "|headers|pgbackrest|basebackup|query|url|proxy$).*");
 
     /** The parameters of extensions and applications have a dot in their names. */
     private static final Pattern CUSTOM_PARAMETER = Pattern.compile(".*parameters\\.[^.]*\\..*");

@@ -94,6 +94,7 @@ class ArchitectureTest {
             entry(BACKUP, List.of(MAINTENANCE, DISPATCH)),
             entry(GENERATION, List.of(DISPATCH, BACKUP)),
             entry(POOLER, List.of()),
+            entry(REPORT, List.of(DISPATCH, SCHEMA, EVENTS, HEALTH)),
             entry(EVENTS, List.of(DISPATCH, SCHEMA)),
             entry(HEALTH, List.of(EVENTS, CONFIG, BACKUP, GENERATION, POOLER)),
             // Packages of the module rest-api.

@@ -32,6 +32,7 @@ import org.pgregent.admin.model.OperationList;
 import org.pgregent.admin.model.OperationStatus;
 import org.pgregent.admin.model.Plan;
 import org.pgregent.admin.model.ReplaceRequest;
+import org.pgregent.admin.model.ReportPart;
 import org.pgregent.admin.model.RepositoryStatus;
 import org.pgregent.admin.model.RestartRequest;
 import org.pgregent.admin.model.Result;
@@ -89,6 +90,13 @@ public final class Endpoints {
 
     /** Lists the recent events of all members. This also works without a quorum. */
     public static final Endpoint<Empty, EventList> EVENTS = get("events", ADMINISTRATOR, Empty.class, EventList.class);
+
+    /**
+     * Returns a member's part of a bug report; here the default is the member that is asked. This also works without a
+     * quorum.
+     */
+    public static final Endpoint<MemberRef, ReportPart> REPORT =
+            get("report", AUTHENTICATED, MemberRef.class, ReportPart.class);
 
     /** Makes every member send a message to its webhook. */
     public static final Endpoint<Empty, Completed> TEST_WEBHOOK =

@@ -45,6 +45,7 @@ import org.pgregent.operations.maintenance.MaintenanceActions;
 import org.pgregent.operations.maintenance.NodeConfigCheck;
 import org.pgregent.operations.pooler.IncludedPooler;
 import org.pgregent.operations.pooler.PgClients;
+import org.pgregent.operations.report.BugReport;
 import org.pgregent.pg.GuardProcess;
 import org.pgregent.pg.PgPostgres;
 import org.pgregent.pg.observe.Diagnostics;
@@ -291,6 +292,7 @@ final class Wiring extends AbstractModule {
             Agent agent,
             Dcs dcs,
             PgPostgres postgres,
+            ServerConfig server,
             Health health,
             EventLog events,
             EventRecorder recorder,
@@ -316,6 +318,7 @@ final class Wiring extends AbstractModule {
         new HandoverActions(dispatcher, handovers).serve();
         new MaintenanceActions(dispatcher).serve();
         new MachineMaintenance(dispatcher).serve();
+        new BugReport(dispatcher, health, events, diagnostics, server::localValues, Logs::recent).serve();
         new BackupActions(dispatcher, backups).serve();
         new GenerationActions(dispatcher, generations).serve();
         dispatcher.register(
