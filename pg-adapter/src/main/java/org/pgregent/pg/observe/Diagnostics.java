@@ -171,6 +171,11 @@ public final class Diagnostics {
         return WalArrival.sender(sql, files.config().database(), timeout);
     }
 
+    /** Reads the collations and extensions, which costs a login to each database. */
+    public Dependencies dependencies() throws PostgresException, InterruptedException {
+        return Dependencies.read(sql);
+    }
+
     /** Returns a sentence for each setting that the agent has dropped or corrected. */
     public List<String> ignoredSettings() {
         return files.warnings();

@@ -30,11 +30,13 @@ public enum PgVersions {
     SCRAM_BY_DEFAULT(14),
     REWIND_CONFIG_FILE(15),
     ARCHIVE_LIBRARY(15),
+    DATABASE_COLLATION_VERSION(15),
     /** pg_rewind takes the timeline from the minimum recovery point too, not only from the last checkpoint. */
     REWIND_SEES_REPLAYED_TIMELINE(16),
     REQUIRE_AUTH(16),
     SSLNEGOTIATION(17),
     TRANSACTION_TIMEOUT(17),
+    BUILTIN_LOCALE_PROVIDER(17),
     /** Standbys can synchronize logical replication slots by themselves. */
     FAILOVER_SLOTS(17),
     /** A logical slot can be created at wal_level=replica, which raises effective_wal_level. */

@@ -120,6 +120,10 @@ public enum HealthCode {
 
     VERSIONS_DIFFER("versions"),
 
+    ARCHITECTURES_DIFFER("platform"),
+    COLLATIONS_DIFFER("platform"),
+    EXTENSIONS_DIFFER("platform"),
+
     WRAPAROUND_NEAR("wraparound"),
     WRAPAROUND_REACHED("wraparound"),
 

@@ -59,6 +59,7 @@ public record Finding(
         FAILOVER,
         MAINTENANCE,
         RECOVERY,
+        PLATFORM,
         POOLER,
         SLOT,
         ARCHIVE,

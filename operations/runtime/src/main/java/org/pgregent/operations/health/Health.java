@@ -57,6 +57,7 @@ public final class Health {
     private final BackgroundCheck<NodeReport> checks;
     private final BackgroundCheck<CommitProbe.Result> commits;
     private final BackgroundCheck<List<Dcs.Server>> dcsServers;
+    private final DependencyCache dependencies;
     private final EarlierCycles earlier = new EarlierCycles();
     private final LastCommit lastCommit = new LastCommit();
     private Optional<Long> firstProblemNanos = Optional.empty();
@@ -77,6 +78,7 @@ public final class Health {
         this.clock = clock;
         this.diagnostics = diagnostics;
         this.get = get;
+        this.dependencies = new DependencyCache(diagnostics);
         this.recoveries = recoveries;
         this.checks = new BackgroundCheck<>(
                 () -> node.run(board.last(), earlier.lastingLag(), clock.wall())
@@ -233,6 +235,10 @@ public final class Health {
     }
 
     private CompletableFuture<NodeReport> own() {
+        return ownChecks().thenCombine(dependencies.get(board.last()), NodeReport::withPlatform);
+    }
+
+    private CompletableFuture<NodeReport> ownChecks() {
         return commits.result(AGE_MAX).thenCombine(checks.result(AGE_MAX), (probe, report) -> {
             Map<String, Object> more = new TreeMap<>(Map.of(
                     NodeReport.COMMITS,

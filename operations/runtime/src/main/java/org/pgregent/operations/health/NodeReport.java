@@ -11,6 +11,7 @@ import java.util.stream.Stream;
 import org.pgregent.admin.model.HealthCode;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.pg.observe.CommitProbe;
+import org.pgregent.pg.observe.Dependencies;
 
 /**
  * The result of one node's own checks.
@@ -38,8 +39,14 @@ record NodeReport(
     static final String POOLER_PORT = "pooler_port";
     static final String FORMER_DATA = "former_data";
     static final String BACKUP = "backup";
+    static final String ARCHITECTURE = "architecture";
+    static final String COLLATIONS = "collations";
+    static final String EXTENSIONS = "extensions";
 
     private static final int FINDINGS_MAX = 100;
+
+    /** Any user can create collations, and must not make this report too large to be sent. */
+    private static final int VERSIONS_MAX = 200;
 
     enum Fact {
         /** PostgreSQL is not running, or the node has no guard that could stop it when the lease expires. */
@@ -70,6 +77,31 @@ record NodeReport(
         Map<String, Object> all = new TreeMap<>(details);
         all.putAll(more);
         return new NodeReport(findings, postgres, facts, lagging, all);
+    }
+
+    NodeReport withPlatform(Dependencies found) {
+        return with(Map.of(
+                ARCHITECTURE,
+                System.getProperty("os.arch", ""),
+                COLLATIONS,
+                firstOf(found.collations()),
+                EXTENSIONS,
+                firstOf(found.extensions())));
+    }
+
+    private static Map<String, String> firstOf(Map<String, String> versions) {
+        return versions.entrySet().stream()
+                .limit(VERSIONS_MAX)
+                .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue));
+    }
+
+    /** Returns the versions of {@link #COLLATIONS} or {@link #EXTENSIONS} by name. */
+    Map<String, String> versions(String detail) {
+        Map<String, String> versions = new TreeMap<>();
+        new DynamicConfig(details)
+                .section(detail)
+                .forEach((name, version) -> versions.put(name, String.valueOf(version)));
+        return versions;
     }
 
     NodeReport withFindings(List<Finding> more) {
