@@ -51,6 +51,7 @@ public record HealthReport(
      * @param postgres what its server does, such as "commits", "standby" or "stopped"
      * @param diskFree the free disk space in bytes
      * @param poolerPort the port of its pooler, if the pooler accepts clients
+     * @param extensions the extensions that its databases have, with the version of their files on this node
      */
     public record NodeHealth(
             boolean answers,
@@ -58,7 +59,8 @@ public record HealthReport(
             Optional<String> version,
             Optional<Long> diskFree,
             Optional<Long> poolerPort,
-            Optional<String> backup) {}
+            Optional<String> backup,
+            Map<String, String> extensions) {}
 
     /** Returns the report for a single critical problem that prevents all other checks. */
     public static HealthReport of(State state, HealthProblem problem, String forecast, Optional<String> reportedBy) {

@@ -22,6 +22,7 @@ import java.util.stream.Collectors;
 import org.pgregent.admin.Admin;
 import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.ClusterMembers;
+import org.pgregent.admin.model.HealthCode;
 import org.pgregent.admin.model.MemberStatus;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
@@ -93,6 +94,7 @@ public final class Invitation implements AutoCloseable {
     private final Map<Node, Resources> resources = new HashMap<>();
     private DynamicConfig running = new DynamicConfig(Map.of());
     private List<QuorumRecovery> recoveries = List.of();
+    private Platform needed = Platform.withoutExtensions();
     private String progress = "";
 
     public Invitation(String address, Options options, Authority ca, ClusterSettings settings)
@@ -173,8 +175,10 @@ public final class Invitation implements AutoCloseable {
                             running.section(PoolerSettings.KEY),
                             RecoveryJson.text(recoveries)));
             Resources offered = guest.channel().receive(Resources.class);
+            Platform platform = guest.channel().receive(Platform.class);
             if (!guest.node().witness()) {
                 requireFit(offered, guest.node());
+                needed.requireOn(guest.node().name(), platform);
                 resources.put(guest.node(), offered);
             }
             Channel.requireReachable(token.inviter().host(), guest.node().endpoints());
@@ -221,6 +225,11 @@ public final class Invitation implements AutoCloseable {
     /** Admits only machines that can run this configuration. */
     public void requireFitFor(DynamicConfig config) {
         running = config;
+    }
+
+    /** Admits only database nodes that have this architecture and these extensions. */
+    void requirePlatform(Platform platform) {
+        needed = platform;
     }
 
     private void requireFit(Resources offered, Node node) throws SetupException {
@@ -361,6 +370,7 @@ public final class Invitation implements AutoCloseable {
             try {
                 ClusterMembers state = admin.members();
                 if (goal.isReached(state)) {
+                    reportDifferences(admin);
 
                     return;
                 }
@@ -386,6 +396,13 @@ public final class Invitation implements AutoCloseable {
         }
         throw new SetupException("not all nodes are running and streaming after " + START_TIMEOUT.toMinutes()
                 + " minutes. The agents keep trying; their logs show what they wait for");
+    }
+
+    /** Only a running server can tell the versions of its collations. */
+    private void reportDifferences(Admin admin) throws AdminException, InterruptedException {
+        admin.health().problems().stream()
+                .filter(problem -> problem.check().equals(HealthCode.COLLATIONS_DIFFER.check()))
+                .forEach(problem -> report("WARNING: " + problem.problem() + ". " + problem.remedy() + "."));
     }
 
     private static String describeMembers(ClusterMembers state) {

@@ -41,6 +41,7 @@ public record Joining(NewMachine machine, Optional<Predecessor> former, Consumer
                     former.get().confirm(recoveries);
                 }
                 channel.send(machine.resources(layout));
+                channel.send(Platform.of(layout.bin(), offer.postgresVersion()));
 
                 Channel.Install install = channel.await(Channel.Install.class, report);
                 if (former.isPresent()) {

@@ -6,7 +6,10 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.stream.Stream;
+import org.pgregent.admin.model.AdminException;
 import org.pgregent.admin.model.ClusterMembers;
 import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
@@ -42,6 +45,7 @@ public record NodeAddition(Path configDir, ClientConfig config) {
                 Invitation invitation = new Invitation(own.host(), options, Authority.read(configDir), settings)) {
             try {
                 invitation.passOn(records.history(quorumSecret));
+                invitation.requirePlatform(neededPlatform(settings.postgresVersion(), options));
                 Node node = add(quorum, invitation, endpoints(own));
                 invitation.finish(summary.of(quorum.local(), settings));
                 return node;
@@ -72,6 +76,21 @@ public record NodeAddition(Path configDir, ClientConfig config) {
                 config,
                 cluster -> isWitnessOrStreaming(cluster, node) && quorum.apply().contains(id));
         return node;
+    }
+
+    private Platform neededPlatform(int version, Invitation.Options options) throws IOException, InterruptedException {
+        Set<String> used = new TreeSet<>();
+        try {
+            LocalMachine.admin(config)
+                    .health()
+                    .nodes()
+                    .values()
+                    .forEach(node -> used.addAll(node.extensions().keySet()));
+        } catch (AdminException e) {
+            options.listener().report("The new machine's extensions are not checked: " + e.getMessage());
+        }
+        return Platform.of(Path.of(config.text("postgresql.bin_dir").orElse("/usr/bin")), version)
+                .withOnly(used);
     }
 
     private static boolean isWitnessOrStreaming(ClusterMembers cluster, Node node) {

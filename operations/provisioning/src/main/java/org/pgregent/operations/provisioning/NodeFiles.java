@@ -29,6 +29,7 @@ import org.pgregent.config.source.YamlText;
 import org.pgregent.host.AsUser;
 import org.pgregent.host.AtomicFiles;
 import org.pgregent.pg.config.PoolerSettings;
+import org.pgregent.pg.process.PgVersions;
 
 /** Generates the files of a node's configuration directory. */
 public final class NodeFiles {
@@ -212,14 +213,7 @@ public final class NodeFiles {
         Map<String, Object> bootstrap =
                 ordered("dcs", Document.of(dcs, "").with(adopted, "").values());
         if (adopted.isEmpty()) {
-            // Every machine has the locale C.UTF-8, so a standby can always open the databases.
-            bootstrap.put(
-                    "initdb",
-                    List.of(
-                            "data-checksums",
-                            Map.of("encoding", "UTF8"),
-                            Map.of("locale", "C.UTF-8"),
-                            Map.of("auth", "scram-sha-256")));
+            bootstrap.put("initdb", initdbOptions(settings.postgresVersion()));
             if (parameters.containsKey("shared_preload_libraries")) {
                 // The agent appends the connection string.
                 bootstrap.put(
@@ -229,6 +223,22 @@ public final class NodeFiles {
         }
         return "# These settings are used once, to create the cluster. Later changes need 'regentctl edit-config'.\n"
                 + yaml(Map.of("bootstrap", bootstrap));
+    }
+
+    /**
+     * Every machine has the locale C.UTF-8, so a standby can always open the databases. With the built-in provider, its
+     * sort order does not depend on the operating system either.
+     */
+    private static List<Object> initdbOptions(int version) {
+        List<Object> options = new ArrayList<>(List.of(
+                "data-checksums",
+                Map.of("encoding", "UTF8"),
+                Map.of("locale", "C.UTF-8"),
+                Map.of("auth", "scram-sha-256")));
+        if (PgVersions.BUILTIN_LOCALE_PROVIDER.isIn(version)) {
+            options.add(Map.of("locale-provider", "builtin"));
+        }
+        return options;
     }
 
     /** The agents have their own lines in pg_hba.conf, so that restricting the clients does not lock them out. */

@@ -113,7 +113,9 @@ final class HealthReports {
                             report.flatMap(NodeReport::postgres),
                             report.flatMap(own -> own.number(NodeReport.DISK_FREE)),
                             report.flatMap(own -> own.number(NodeReport.POOLER_PORT)),
-                            report.flatMap(own -> own.text(NodeReport.BACKUP))));
+                            report.flatMap(own -> own.text(NodeReport.BACKUP)),
+                            report.map(own -> own.versions(NodeReport.EXTENSIONS))
+                                    .orElse(Map.of())));
         }
         return nodes;
     }
