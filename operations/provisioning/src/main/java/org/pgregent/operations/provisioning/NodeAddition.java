@@ -17,6 +17,7 @@ import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.core.model.RecoveryNotice;
 import org.pgregent.dcs.spi.HostPort;
+import org.pgregent.pg.process.VersionedBinDir;
 
 /** Adds one machine to the cluster of this node. No agent is restarted. */
 public record NodeAddition(Path configDir, ClientConfig config) {
@@ -89,7 +90,8 @@ public record NodeAddition(Path configDir, ClientConfig config) {
         } catch (AdminException e) {
             options.listener().report("The new machine's extensions are not checked: " + e.getMessage());
         }
-        return Platform.of(Path.of(config.text("postgresql.bin_dir").orElse("/usr/bin")), version)
+        Path bin = Path.of(config.text("postgresql.bin_dir").orElse("/usr/bin"));
+        return Platform.of(VersionedBinDir.of(bin, config.text("postgresql.bin_dir_template"), version), version)
                 .withOnly(used);
     }
 
