@@ -116,7 +116,7 @@ final class Heartbeat {
         } else if (session.isConnected()) {
             if (unanswered && now - unansweredSinceNanos > responseTimeout.toNanos()) {
                 switchServer();
-            } else {
+            } else if (!livenessProof.maySkip(now)) {
                 sendHeartbeat(now);
             }
         } else {

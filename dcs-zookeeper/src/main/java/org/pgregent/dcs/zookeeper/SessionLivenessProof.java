@@ -16,10 +16,13 @@ final class SessionLivenessProof {
     /** The allowance for a heartbeat's network and scheduling delays. ZooKeeper's tickTime is used if shorter. */
     private static final Duration MAX_DELAY = Duration.ofSeconds(1);
 
+    private static final Duration CALM = Duration.ofSeconds(30);
+
     private final Duration tick;
     private boolean broken = true;
     private long unbrokenSinceNanos;
     private long latestSentNanos;
+    private long latestDelayNanos;
 
     SessionLivenessProof(Duration tick) {
         this.tick = tick;
@@ -47,6 +50,16 @@ final class SessionLivenessProof {
         return maxGap(tick).dividedBy(4);
     }
 
+    /**
+     * Returns whether the heartbeat that is due may be left out. Every second one is, as long as all have been prompt
+     * for some time. The proof does not rely on that, because it measures the gaps.
+     */
+    synchronized boolean maySkip(long nowNanos) {
+        boolean previousWasAnswered =
+                !broken && nowNanos - latestSentNanos < interval(tick).toNanos() * 3 / 2;
+        return previousWasAnswered && nowNanos - latestDelayNanos > CALM.toNanos();
+    }
+
     /** Forgets all heartbeats after a connection change; only those on a single connection count as a series. */
     synchronized void reset() {
         broken = true;
@@ -57,6 +70,9 @@ final class SessionLivenessProof {
      * between two heartbeats is measured from the sending of the first to the response to the second.
      */
     synchronized void answered(long sentNanos, long answeredNanos) {
+        if (broken || answeredNanos - latestSentNanos > 3 * interval(tick).toNanos()) {
+            latestDelayNanos = answeredNanos;
+        }
         if (broken || answeredNanos - latestSentNanos > maxGap(tick).toNanos()) {
             broken = false;
             unbrokenSinceNanos = answeredNanos;

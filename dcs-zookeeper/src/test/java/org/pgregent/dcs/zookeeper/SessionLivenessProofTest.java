@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.OptionalLong;
 import java.util.Random;
 import org.junit.jupiter.api.Test;
@@ -113,5 +115,22 @@ class SessionLivenessProofTest {
             }
         }
         assertThat(proofs).isGreaterThan(1000);
+    }
+
+    @Test
+    void everySecondHeartbeatIsLeftOutOnlyWhileAllArePrompt() {
+        long beat = Duration.ofMillis(100).toNanos();
+        SessionLivenessProof series = new SessionLivenessProof(Duration.ofMillis(400));
+        List<Boolean> skipped = new ArrayList<>();
+        for (int count = 0; count < 500; count++) {
+            skipped.add(series.maySkip(count * beat));
+            if (!skipped.get(count)) {
+                series.answered(count * beat, count * beat + (count == 400 ? beat * 3 / 2 : 0));
+            }
+        }
+        assertThat(skipped.subList(0, 300)).containsOnly(false);
+        assertThat(skipped.subList(396, 400)).containsExactly(false, true, false, true);
+        assertThat(skipped.subList(400, 500)).containsOnly(false);
+        assertThat(series.untilProofNanos(500 * beat)).isNegative();
     }
 }

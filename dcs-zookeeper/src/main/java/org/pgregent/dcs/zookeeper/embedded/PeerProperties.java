@@ -2,6 +2,7 @@ package org.pgregent.dcs.zookeeper.embedded;
 
 import java.util.Optional;
 import java.util.Properties;
+import org.apache.zookeeper.metrics.impl.NullMetricsProvider;
 import org.apache.zookeeper.server.NettyServerCnxnFactory;
 import org.pgregent.dcs.spi.HostPort;
 import org.pgregent.dcs.zookeeper.ZooKeeperTls;
@@ -29,6 +30,9 @@ final class PeerProperties {
         properties.setProperty("autopurge.purgeInterval", "1");
         properties.setProperty("snapCount", "10000");
         properties.setProperty("preAllocSize", "4096");
+        // Nobody reads ZooKeeper's metrics, and a few clients need no pool of workers.
+        properties.setProperty("metricsProvider.className", NullMetricsProvider.class.getName());
+        properties.setProperty("commitProcessor.numWorkerThreads", "0");
         properties.setProperty("serverCnxnFactory", NettyServerCnxnFactory.class.getName());
         if (settings.peerPassword().isPresent()) {
             // Disable FIPS mode, which forbids DIGEST-MD5. ZooKeeper, not the JDK, then verifies host names.
