@@ -25,10 +25,12 @@ public final class Jvm {
 
     private static final List<String> FLAGS = List.of(
             "-XX:+UseSerialGC",
-            "-Xms24m",
+            "-Xms32m",
+            "-Xmn5m",
             "-Xmx96m",
             "-Xss512k",
             "-XX:TieredStopAtLevel=1",
+            "-XX:-UsePerfData",
             "-XX:+ExitOnOutOfMemoryError",
             "-Dguice_custom_class_loading=CHILD");
 

@@ -237,7 +237,7 @@ public final class Main implements Callable<Integer> {
         }
     }
 
-    /** Runs the command line. A lone YAML file argument bypasses picocli, which would slow down startup. */
+    /** Runs the command line. A lone configuration argument bypasses picocli, which would slow down startup. */
     private static int execute(String[] arguments) {
         if (arguments.length > 0 && arguments[0].equals("connect")) {
             // The proxy runs on every application's machine, so it does not spend memory on the other commands.
@@ -246,13 +246,19 @@ public final class Main implements Callable<Integer> {
                     .execute(Arrays.copyOfRange(arguments, 1, arguments.length));
         }
         Main program = new Main();
-        if (arguments.length == 1
-                && (arguments[0].endsWith(".yml") || arguments[0].endsWith(".yaml"))
-                && Files.isRegularFile(Path.of(arguments[0]))) {
+        if (arguments.length == 1 && isConfiguration(Path.of(arguments[0]))) {
             program.source = Path.of(arguments[0]);
             return program.call();
         }
         return new CommandLine(program).execute(arguments);
+    }
+
+    /** A directory must have an absolute path, because a relative one could be the name of a command. */
+    private static boolean isConfiguration(Path argument) {
+        if (Files.isDirectory(argument)) {
+            return argument.isAbsolute();
+        }
+        return argument.toString().matches("(?s).*\\.ya?ml") && Files.isRegularFile(argument);
     }
 
     @Override

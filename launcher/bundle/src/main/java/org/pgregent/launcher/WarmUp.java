@@ -71,7 +71,8 @@ final class WarmUp implements Callable<Integer> {
             "org.pgregent.core.",
             "org.pgregent.pg.",
             "org.pgregent.host.",
-            "org.pgregent.operations.",
+            "org.pgregent.operations.pooler.",
+            "org.pgregent.operations.events.",
             "org.pgregent.dcs.",
             "org.pgregent.rest.");
 
