@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import org.pgregent.dcs.testkit.TestedPostgres;
+import org.pgregent.host.Deadline;
 import org.pgregent.host.LocalProcesses;
 import org.pgregent.launcher.demo.DemoNode;
 
@@ -121,5 +122,17 @@ public final class InitMachines implements AutoCloseable {
 
     public ProcessHandle agent(DemoNode node) {
         return harness.cluster().agent(node).orElseThrow().toHandle();
+    }
+
+    /** Stops the agent, the guard and PostgreSQL for some time, as a hypervisor may. */
+    public void freeze(DemoNode node, Duration time) throws Exception {
+        harness.freezeAgent(node);
+        Deadline end = Deadline.in(time);
+        harness.freezeGuard(node);
+        harness.freezePostgres(node);
+        end.pause(time);
+        harness.thawGuard(node);
+        harness.thawAgent(node);
+        harness.thawPostgres(node);
     }
 }
