@@ -60,7 +60,7 @@ public record Tags(Map<String, Object> all) {
     }
 
     public boolean inMaintenance() {
-        return Boolean.TRUE.equals(all.get(MaintenanceMarks.KEY));
+        return "true".equals(String.valueOf(all.get(MaintenanceMarks.KEY)));
     }
 
     public boolean noLoadBalance() {

@@ -60,9 +60,15 @@ final class GuideCluster implements BeforeEachCallback, AfterEachCallback {
             case $1 in
             start | enable)
                 cd /
-                HOME=/var/lib/postgresql setsid setpriv --reuid postgres --regid postgres --init-groups \\
-                    $agent >>/run/agent.log 2>&1 </dev/null &
-                echo $! >/run/agent.pid ;;
+                rm -f /run/agent.pid
+                export HOME=/var/lib/postgresql PGREGENT_RESTART_EXIT_CODE=75
+                setsid sh -c 'until
+                    setpriv --reuid postgres --regid postgres --init-groups $0 &
+                    echo $! >/run/agent.pid
+                    wait $!
+                    [ $? != 75 ] || [ -e /run/broken-package ]
+                  do :; done' "$agent" >>/run/agent.log 2>&1 </dev/null &
+                until [ -s /run/agent.pid ]; do sleep 0.05; done ;;
             stop | disable)
                 kill $(cat /run/agent.pid) 2>/dev/null || exit 0
                 tail --pid $(cat /run/agent.pid) -s 0.1 -f /dev/null ;;

@@ -45,6 +45,9 @@ class SetupInContainersIT {
         echo 1 >$own/cgroup.procs; umount /sys/fs/cgroup
         exec unshare --cgroup sh -c 'mount -t cgroup2 none /sys/fs/cgroup; exec /lib/systemd/systemd'""";
 
+    private static final String UPGRADE_PACKAGE = "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/'"
+            + " /next/DEBIAN/control && dpkg-deb -Znone -b /next && dpkg -i /next.deb";
+
     private boolean testing;
     private final String network = "pgregent-setup-" + UUID.randomUUID();
     private final List<String> machines = new ArrayList<>();
@@ -166,22 +169,10 @@ class SetupInContainersIT {
         assertThat(primaryStart(url, password)).isEqualTo(primary);
         System.out.println("MEASURED client errors while a node was removed and one added: " + errors.getAndSet(0));
 
-        on(one, "regentctl pause --wait").succeeds();
         for (String name : List.of(one, other, "n4")) {
-            String agent = on(name, "systemctl show -p MainPID pgregent").succeeds();
-            on(
-                            name,
-                            "dpkg-deb -R /pgregent.deb /next && sed -i '/^Version:/s/$/+1/'"
-                                    + " /next/DEBIAN/control && dpkg-deb -Znone -b /next")
-                    .succeeds();
-            assertThat(on(name, "dpkg -i /next.deb").succeeds()).contains("pause --wait", "systemctl restart pgregent");
-            assertThat(on(name, "systemctl restart pgregent && systemctl show -p MainPID pgregent")
-                            .succeeds())
-                    .isNotEqualTo(agent);
-            SetupProcess.await("only the pause to be reported", () -> health(name)
-                    .matches("DEGRADED: .*The cluster is paused.*\\s+If .*\\s*(NOTICE.*\\s*)?"));
+            assertThat(on(name, UPGRADE_PACKAGE).succeeds()).contains("restart --agents");
         }
-        on(one, "regentctl resume --wait").succeeds();
+        on(one, "regentctl restart --agents --force").succeeds();
         awaitTwoSynchronousStandbys(one);
         awaitMoreRows();
         assertThat(primaryStart(url, password)).isEqualTo(primary);
@@ -269,6 +260,60 @@ class SetupInContainersIT {
         on("app", on("n1", "echo n | regent rotate").awaitOutput("regent connect .* --next-ca .*\n"))
                 .succeeds();
         on("app", "dpkg -r pgregent && ! pgrep -u pgregent-connect").succeeds();
+    }
+
+    @Test
+    void allMachinesArePatchedAndRebootedWithoutAClientError() throws Exception {
+        testing = true;
+        List<String> nodes = List.of("n1", "n2", "n3");
+        for (String name : nodes) {
+            boot(name);
+            docker("update", "--restart", "always", network + name).succeeds();
+        }
+        boot("app");
+        SetupProcess init = on("n1", printed("--nodes"));
+        on("n2", "regent join " + init.token());
+        on("n3", "regent join " + init.token());
+        assertThat(init.succeeds()).doesNotContain("differ");
+        on(
+                        "n1",
+                        "su - postgres -c \"psql -c \\\"CREATE USER app PASSWORD"
+                                + " 'secret'\\\" -c 'CREATE DATABASE app OWNER app' -c '\\l'\"")
+                .awaitOutput("builtin");
+        on("app", "systemctl stop 'postgresql*'; umask 077; echo app:secret >/root/passwords")
+                .succeeds();
+        SetupProcess proxy = on(
+                "app",
+                init.awaitOutput("regent connect .*") + " --install --pool /root/passwords " + InitFiles.ANY_PGBOUNCER);
+        proxy.succeeds();
+        String pgbench = "PGUSER=app PGPASSWORD=secret pgbench '"
+                + LocalProxy.printed(proxy, "URL").replaceFirst("(:\\d+/)postgres", "$1app") + "' ";
+        on("app", pgbench + "-iq").succeeds();
+        SetupProcess load = on("app", pgbench + "-nl -c8 -R50 -T3600 -P10");
+        load.awaitOutput("progress");
+
+        String script = new DocPage("production.md", directory)
+                .with("sudo ", "")
+                .with("apt-get update.*upgrade", "dpkg -i /pgregent.deb")
+                .block("maintenance start");
+        String ssh = "ssh() { docker exec " + network + "$1 sh -c \"${*:2}\"; }\n";
+        System.out.println(SetupProcess.start(directory, List.of("bash", "-c", ssh + script), Map.of(), "")
+                .succeeds());
+        on("n2", UPGRADE_PACKAGE).succeeds();
+        System.out.println(on("n2", "regentctl restart --agents --force").succeeds());
+        awaitTwoSynchronousStandbys("n1");
+        for (String name : nodes) {
+            assertThat(on(name, "systemctl show -p NRestarts pgregent").succeeds())
+                    .contains("=1");
+        }
+        on("app", "pkill -ALRM -x pgbench").succeeds();
+        assertThat(load.succeeds())
+                .contains("number of failed transactions: 0 ")
+                .doesNotContain("error");
+        System.out.println("MEASURED " + load.awaitOutput("number of transactions actually.*")
+                + "; longest, in microseconds: "
+                + on("app", "cut -d' ' -f3 pgbench_log.* | sort -n | tail -1").succeeds());
+        System.out.println(on("n3", "regentctl events").succeeds());
     }
 
     /** The unit is confined, so it could fail where the command succeeds. */

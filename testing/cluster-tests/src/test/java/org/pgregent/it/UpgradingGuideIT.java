@@ -21,16 +21,16 @@ class UpgradingGuideIT {
         DocPage page = cluster.page("upgrading.md");
         cluster.node(1).sql("CREATE TABLE kept AS SELECT 1");
         String started = cluster.node(1).sql("SELECT pg_postmaster_start_time()");
-        cluster.node(1).run(page.block("pause main"));
+        cluster.node(1).run("regentctl pause --wait");
         anAgentThatKnowsNoMemberStillFindsThePrimary();
-        for (int number : new int[] {3, 2, 1}) {
-            cluster.node(number).run(page.block("systemctl restart"));
-            cluster.node(number)
-                    .await(
-                            page.block("health").strip() + " || true",
-                            "DEGRADED[^\n]*The cluster is paused[^\n]*\n[^\n]*\n(NOTICE[^\n]*\n)?$");
-        }
-        cluster.node(1).run(page.block("resume main"));
+        cluster.node(1)
+                .await(
+                        "regentctl health || true",
+                        "DEGRADED[^\n]*The cluster is paused[^\n]*\n[^\n]*\n(NOTICE[^\n]*\n)?$");
+        assertThat(cluster.node(2).start(page.block("--agents"), "y\n").succeeds())
+                .contains("n1, n2, n3 were restarted", "stays paused");
+        cluster.node(1).run("regentctl resume --wait");
+        anAgentThatDoesNotReturn();
         Machine primary = cluster.primary();
         assertThat(primary.sql("SELECT pg_postmaster_start_time()")).isEqualTo(started);
         primary.await(page.block("health"), "no commit is lost");
@@ -40,6 +40,28 @@ class UpgradingGuideIT {
         for (Machine machine : cluster.nodes()) {
             machine.awaitTrue("pg_postmaster_start_time() > '" + before + "' FROM kept");
         }
+    }
+
+    private void anAgentThatDoesNotReturn() throws Exception {
+        Machine primary = cluster.node(1);
+        Machine standby = cluster.node(2);
+        String agent = primary.run("cat /run/agent.pid");
+        standby.run("touch /run/broken-package");
+        assertThat(primary.start("regentctl restart --agents --force", "").exitsWith(1))
+                .contains("agent of n2 is not running", "failover is on again");
+        assertThat(primary.run("cat /run/agent.pid")).isEqualTo(agent);
+        standby.run("rm /run/broken-package; systemctl start pgregent");
+        primary.await("regentctl health", "^OK");
+
+        primary.run("touch /run/broken-package");
+        standby.start("regentctl restart --agents --force", "").awaitOutput("Pausing");
+        standby.run("pkill -KILL -u root -x java");
+        standby.await("! regentctl list | grep Leader", "");
+        standby.await("regentctl health -f json || true", "critical.*agent_restart_without_primary");
+        assertThat(cluster.primary()).isSameAs(primary);
+        primary.run("rm /run/broken-package; systemctl start pgregent");
+        standby.await("regentctl operations | tail -1", "succeeded +restart of the agents.*on again");
+        assertThat(standby.run("regentctl show-config")).doesNotContain("pause", "regent_agent_restart");
     }
 
     /** The agents of a rotation start in the same situation. */
