@@ -8,6 +8,9 @@ import org.pgregent.soak.cluster.Cluster;
 public enum OperationType {
     SWITCHOVER(Switchover::new, 5),
     ROLLING_RESTART(RollingRestart::new, 12),
+    MAINTENANCE(Maintenance::new, 6),
+    RESTART_AGENTS(RestartAgents::new, 25),
+    REPORT(Report::new, 4),
     EDIT_CONFIG(EditConfig::new, 3),
     BACKUP(Backup::new, 8),
     DRILL(Drill::new, 12),
