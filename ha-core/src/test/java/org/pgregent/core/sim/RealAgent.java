@@ -15,6 +15,7 @@ import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.Now;
 import org.pgregent.core.model.RecoveryReport;
+import org.pgregent.core.model.Tags;
 import org.pgregent.core.port.Failsafe;
 
 /** Runs the production {@link Agent} on a simulated node. */
@@ -153,5 +154,10 @@ class RealAgent implements SimAgent {
                 .last()
                 .map(cycle -> cycle.failsafeBars(cycle.node().name()))
                 .orElse(false);
+    }
+
+    @Override
+    public Optional<Tags> tags() {
+        return agent.statusBoard().last().map(cycle -> cycle.node().tags());
     }
 }

@@ -10,6 +10,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.model.Lsn;
 import org.pgregent.core.model.NodeRequest;
 import org.pgregent.core.model.RecoveryReport;
+import org.pgregent.core.model.Tags;
 import org.pgregent.core.port.Failsafe;
 
 /**
@@ -87,5 +88,10 @@ interface SimAgent {
     /** Creates a node's agent. It is called again for each restart. */
     interface Factory {
         SimAgent make(LocalNode local, Ports ports);
+    }
+
+    /** Returns the tags of the last HA cycle, which the REST API reports. */
+    default Optional<Tags> tags() {
+        return Optional.empty();
     }
 }

@@ -84,7 +84,7 @@ final class SimPeers extends SimPort implements Peers {
                 pg.role.equals(Optional.of(Role.PRIMARY)),
                 Optional.of(pg.sync.reportedPosition()),
                 Optional.of(new Timeline(pg.wal.branch().timeline())),
-                other.tags(),
+                other.agent().flatMap(SimAgent::tags).orElse(other.tags()),
                 pg.isUnreadable()
                         || other.agent().map(SimAgent::isOutsideFailsafe).orElse(false),
                 false,
