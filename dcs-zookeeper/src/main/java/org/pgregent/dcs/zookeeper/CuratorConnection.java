@@ -14,6 +14,8 @@ import org.apache.curator.framework.api.BackgroundCallback;
 import org.apache.curator.framework.api.CuratorEvent;
 import org.apache.curator.framework.api.transaction.CuratorOp;
 import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.Op;
+import org.apache.zookeeper.OpResult;
 import org.apache.zookeeper.Watcher;
 import org.apache.zookeeper.ZooKeeper;
 import org.apache.zookeeper.client.ZKClientConfig;
@@ -184,6 +186,14 @@ final class CuratorConnection implements OrderedHosts.Client {
         } catch (Exception e) {
             return CompletableFuture.failedFuture(e);
         }
+    }
+
+    /** Sends several reads as one request, which Curator cannot do. The list is empty if the request has failed. */
+    CompletableFuture<List<OpResult>> readTogether(List<Op> reads) {
+        CompletableFuture<List<OpResult>> answer = new CompletableFuture<>();
+        handle.multi(
+                reads, (code, path, context, results) -> answer.complete(results == null ? List.of() : results), null);
+        return answer;
     }
 
     void breakConnection() throws IOException {

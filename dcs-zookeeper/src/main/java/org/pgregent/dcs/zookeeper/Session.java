@@ -13,6 +13,8 @@ import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.api.CuratorEvent;
 import org.apache.curator.framework.api.transaction.CuratorOp;
 import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.Op;
+import org.apache.zookeeper.OpResult;
 import org.apache.zookeeper.WatchedEvent;
 import org.apache.zookeeper.Watcher;
 import org.pgregent.dcs.spi.DcsDeadline;
@@ -253,6 +255,10 @@ final class Session {
 
     CompletableFuture<CuratorEvent> multi(List<CuratorOp> operations) {
         return connection.multi(operations);
+    }
+
+    CompletableFuture<List<OpResult>> readTogether(List<Op> reads) {
+        return connection.readTogether(reads);
     }
 
     CompletableFuture<CuratorEvent> barrier() {

@@ -12,6 +12,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.BooleanSupplier;
 import org.apache.zookeeper.CreateMode;
@@ -47,6 +48,7 @@ public final class ZooKeeperDcs implements Dcs {
     }
 
     private final ZooKeeperSettings settings;
+    private final AtomicReference<Optional<KnownTree>> knownTree = new AtomicReference<>(Optional.empty());
     private final Path stateDir;
     private final Watches watches = new Watches();
     private final Sessions sessions;
@@ -72,7 +74,10 @@ public final class ZooKeeperDcs implements Dcs {
     @Override
     public DcsSnapshot readAll(String prefix, Duration timeout) throws DcsException {
         DcsDeadline deadline = DcsDeadline.in(timeout);
-        return inAnySession(deadline, session -> new TreeReader(session, deadline).read(prefix));
+        // Reading a known tree at once is tested only with the version of ZooKeeper that is embedded.
+        AtomicReference<Optional<KnownTree>> known =
+                settings.ownsTree() ? knownTree : new AtomicReference<>(Optional.empty());
+        return inAnySession(deadline, session -> new TreeReader(session, deadline).read(prefix, known));
     }
 
     @Override
