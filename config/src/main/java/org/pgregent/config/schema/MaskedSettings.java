@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class MaskedSettings {
     private static final Pattern MAY_BE_SECRET =
-            Pattern.compile("(?i).*(command|conninfo|callbacks|post_|pre_promote|before_stop"
+            Pattern.compile("(?i).*(comm?and|conninfo|callbacks|post_|pre_promote|before_stop"
                     + "|headers|pgbackrest|basebackup|query|url|proxy$).*");
 
     /** The parameters of extensions and applications have a dot in their names. */
@@ -79,10 +79,9 @@ public final class MaskedSettings {
     }
 
     private static boolean isKnown(String path) {
-        if (Schema.local().find(path).isPresent() || Schema.dynamic().find(path).isPresent()) {
-            return true;
-        }
-        return path.contains(".") && isKnown(path.substring(0, path.lastIndexOf('.')));
+        return Schema.local().find(path).isPresent()
+                || Schema.dynamic().find(path).isPresent()
+                || path.startsWith("tags.");
     }
 
     private static Map<String, Object> leaves(Map<?, ?> document) {

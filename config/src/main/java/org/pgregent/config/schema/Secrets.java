@@ -16,9 +16,12 @@ public final class Secrets {
 
     private static final Pattern NAME =
             Pattern.compile("(?i).*(passw|passphrase|secret|token|credential|authorization|auth_data).*");
-    private static final Pattern IN_URL = Pattern.compile("(://[^/@:\\s]*):[^@\\s]*@");
-    private static final Pattern ASSIGNED = Pattern.compile("(?i)(\\b[\\w-]*(?:passw|passphrase|secret|token"
-            + "|credential)[\\w-]*\\s*[=:]\\s*)(?:'[^']*'|\"[^\"]*\"|[^\\s,;]+)");
+    private static final Pattern IN_URL = Pattern.compile("(://[^/@:\\s]*):[^@\\s]{0,1000}+@");
+
+    /** The lengths are limited, because any client can choose the text, and matching must take linear time. */
+    private static final Pattern ASSIGNED =
+            Pattern.compile("(?i)((?:passw|passphrase|secret|token|credential)[\\w-]{0,64}+\\s*+[=:]\\s*+)"
+                    + "(?:(?:'[^']*+')++|(?:\"[^\"]*+\")++|[^\\s,;]+)");
 
     private Secrets() {}
 

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -22,7 +23,9 @@ class MaskedSettingsTest {
                 "standby_cluster.restore_command",
                 "regent.webhook",
                 "zookeeper.auth_data.digest",
-                "unknown"
+                "unknown",
+                "bootstrap.walg.s3_key",
+                "bootstrap.dcs.postgresql.my_method.key"
             })
     void aChangeOfWhatMayBeSecretIsShownWithoutItsValues(String path) {
         assertThat(MaskedSettings.differences(Map.of(path, "old"), Map.of(path, "new")))
@@ -46,5 +49,19 @@ class MaskedSettingsTest {
                         "postgresql.parameters.work_mem: (not set) -> 8MB",
                         "postgresql.pg_hba: removed b",
                         "postgresql.pg_hba: added ldap ldapbindpasswd=(hidden)");
+    }
+
+    @Test
+    void aListOfQuotedSecretsIsHidden() {
+        assertThat(Secrets.maskedText("radiussecrets=\"\"\"a b\"\",\"\"c\"\"\" x=1"))
+                .isEqualTo("radiussecrets=(hidden) x=1");
+    }
+
+    @Test
+    @Timeout(value = 20, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void noValueTakesLongToMask() {
+        assertThat(MaskedSettings.lines(Map.of(
+                        "postgresql.parameters.log_line_prefix", "token-".repeat(10_000) + "://a:".repeat(10_000))))
+                .hasSize(1);
     }
 }

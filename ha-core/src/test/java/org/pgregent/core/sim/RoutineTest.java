@@ -46,6 +46,15 @@ class RoutineTest {
     }
 
     @Test
+    void thatHoldsEvenIfTwoStandbysAreWanted() {
+        begin(QUORUM);
+        cluster.operator().set("synchronous_node_count", 2);
+        mark(standbys.subList(0, 1));
+        assertThat(cluster.dcs().text(SimCluster.BASE + "/sync").orElseThrow())
+                .doesNotContain(standbys.get(0).name(), "null");
+    }
+
+    @Test
     void anAgentThatDiesAsItsPauseEndsLeavesNoSecondPrimary() {
         endPauseAndDie(true);
         assertThat(cluster.primary().orElseThrow()).isIn(standbys);

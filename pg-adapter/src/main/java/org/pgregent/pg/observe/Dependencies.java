@@ -28,6 +28,10 @@ public record Dependencies(Map<String, String> collations, Map<String, String> e
     public static final String MISSING = "missing";
 
     private static final Logger LOG = LoggerFactory.getLogger(Dependencies.class);
+
+    /** Any user can create collations, and must not be able to fill the heap or the health report with them. */
+    private static final int ROWS_MAX = 200;
+
     private static final Duration TIMEOUT = Duration.ofSeconds(3);
 
     /** A session in a template would make CREATE DATABASE wait. */
@@ -54,7 +58,7 @@ public record Dependencies(Map<String, String> collations, Map<String, String> e
                 AND lower(replace(collcollate, '-', '')) = lower(replace(datcollate, '-', '')) LIMIT 1)""";
 
     private static final String COLLATIONS = """
-            SELECT oid, collname FROM pg_collation c WHERE collprovider IN ('c', 'i')
+            SELECT oid, '"' || collname || '"' FROM pg_collation c WHERE collprovider IN ('c', 'i')
                 AND oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_collation'::regclass AND deptype = 'n')""";
 
     private static final String EXTENSIONS = """
@@ -98,13 +102,16 @@ public record Dependencies(Map<String, String> collations, Map<String, String> e
                 ? "pg_database_collation_actual_version(d.oid)"
                 : VERSION_BEFORE_15;
         statement.execute("SET jit = off");
+        statement.setMaxRows(ROWS_MAX);
         collations.putAll(pairs(statement, DEFAULT_COLLATION.formatted(version)));
         pairs(statement, EXTENSIONS)
                 .forEach((name, files) ->
                         extensions.merge(name, files, (known, other) -> known.equals(MISSING) ? known : other));
         for (Map.Entry<String, String> collation : pairs(statement, COLLATIONS).entrySet()) {
-            versionOf(statement, Long.parseLong(collation.getKey()))
-                    .ifPresent(actual -> collations.put(collation.getValue(), actual));
+            if (collations.size() < ROWS_MAX) {
+                versionOf(statement, Long.parseLong(collation.getKey()))
+                        .ifPresent(actual -> collations.put(collation.getValue(), actual));
+            }
         }
         return this;
     }

@@ -45,9 +45,6 @@ record NodeReport(
 
     private static final int FINDINGS_MAX = 100;
 
-    /** Any user can create collations, and must not make this report too large to be sent. */
-    private static final int VERSIONS_MAX = 200;
-
     enum Fact {
         /** PostgreSQL is not running, or the node has no guard that could stop it when the lease expires. */
         CANNOT_LEAD,
@@ -84,15 +81,9 @@ record NodeReport(
                 ARCHITECTURE,
                 System.getProperty("os.arch", ""),
                 COLLATIONS,
-                firstOf(found.collations()),
+                found.collations(),
                 EXTENSIONS,
-                firstOf(found.extensions())));
-    }
-
-    private static Map<String, String> firstOf(Map<String, String> versions) {
-        return versions.entrySet().stream()
-                .limit(VERSIONS_MAX)
-                .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue));
+                found.extensions()));
     }
 
     /** Returns the versions of {@link #COLLATIONS} or {@link #EXTENSIONS} by name. */

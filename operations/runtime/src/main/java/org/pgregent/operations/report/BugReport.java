@@ -155,7 +155,7 @@ public record BugReport(
             // PostgreSQL indents the lines of a statement after a line feed, but not after a carriage return.
             Stream<String> lines = Pattern.compile("\n")
                     .splitAsStream(new String(log.readNBytes(SERVER_LOG_BYTES), StandardCharsets.UTF_8));
-            return lines.skip(start > 0 ? 1 : 0).flatMap(line -> Redaction.ofServerLine(line).stream());
+            return Redaction.ofServerLog(lines.skip(start > 0 ? 1 : 0).toList()).stream();
         } catch (IOException e) {
             return Stream.of(file + " cannot be read: " + DataDirectory.reason(e));
         }

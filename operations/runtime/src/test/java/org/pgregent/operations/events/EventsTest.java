@@ -144,6 +144,7 @@ class EventsTest {
                 "ERROR:  invalid record private",
                 "DETAIL:  Failed process was running: private",
                 "WARNING:  private",
+                "LOG:  received order private",
                 "private LOG:  database system is ready"
             })
     void noTextOfAClientLeavesTheServerLog(String line) {
@@ -155,6 +156,14 @@ class EventsTest {
 
     @Test
     void theServersOwnMessagesAreKept() {
+        assertThat(Redaction.ofServerLog(List.of(
+                        "LOG:  redo done",
+                        "WARNING:  could not create private",
+                        "\tmore",
+                        "CONTEXT:  PL/pgSQL function f()")))
+                .containsExactly("LOG: redo done");
+        assertThat(Redaction.ofMessage("Removing unexpected parameter=archive_comand value=curl -u a:private"))
+                .doesNotContain("private");
         assertThat(Redaction.ofServerLine("2027-01-01 10:00:00.123 UTC [7] LOG:  selected new timeline ID: 2"))
                 .contains("2027-01-01 10:00:00.123 UTC LOG: selected new timeline ID: 2");
         assertThat(Redaction.ofMessage("The start failed: ERROR:  at or near private\nLINE 1: private"))
