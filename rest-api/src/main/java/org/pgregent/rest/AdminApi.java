@@ -66,7 +66,8 @@ record AdminApi(NodeName me, Handlers handlers, AccessControl access) {
                 endpoint.startsOperation() ? Optional.ofNullable(query.remove(Call.ID_PARAMETER)) : Optional.empty();
         // The sender's address is always named, because anybody could claim to forward a request.
         String sender = Optional.ofNullable(query.remove(Call.CALLER_PARAMETER))
-                .map(first -> HandoverApi.printable(first) + " through " + caller)
+                .map(HandoverApi::printable)
+                .map(first -> first.endsWith(" at " + caller) ? first : first + " through " + caller)
                 .orElseGet(caller::description);
         Call<Q> call;
         try {

@@ -46,11 +46,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private static final Set<String> MODIFYING_METHODS = Set.of("POST", "PUT", "PATCH", "DELETE");
 
     /** The actions of the administration API that are served while a new agent waits for the DCS. */
-    private static final Set<String> WITHOUT_DCS = Set.of(
-            Endpoints.EVENTS.path(),
-            Endpoints.REPORT.path(),
-            PeerEndpoints.READ_EVENTS.path(),
-            PeerEndpoints.ANNOUNCE_EVENTS.path());
+    private static final Set<String> WITHOUT_DCS = Set.of(Endpoints.EVENTS.path(), Endpoints.REPORT.path());
 
     /** These requests change nothing, and would fill the log. */
     private static final Set<String> FREQUENT = Set.of(
@@ -70,6 +66,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
     private final ExecutorService node = threads("rest-node");
     private final ExecutorService failsafe = threads("rest-failsafe");
 
+    private final ExecutorService events = threads("rest-exchange");
     private final ExecutorService admin = threads("rest-admin");
 
     /**
@@ -171,7 +168,8 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
                         route == Route.TOPOLOGY
                                 ? api.regentApi().topology()
                                 : api.regentApi().events());
-            case ADMIN -> administer(exchange);
+            case ADMIN -> administer(exchange, admin, peers);
+            case EXCHANGE -> administer(exchange, events, events);
             case CHANGE, FAILSAFE -> {
                 exchange.request.addIdleTimeoutListener(timeout -> false);
                 exchange.answerOn(route.lane == Route.Lane.CHANGE ? changes : failsafe, () -> change(exchange));
@@ -179,10 +177,10 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         }
     }
 
-    private void administer(Exchange exchange) {
+    private void administer(Exchange exchange, ExecutorService forClients, ExecutorService forMembers) {
         Map<String, String> query = RestApi.query(exchange.request.getHttpURI().getQuery());
         exchange.request.addIdleTimeoutListener(timeout -> false);
-        exchange.answerOn(query.containsKey(Call.ONLY_PARAMETER) ? peers : admin, () -> api.admin()
+        exchange.answerOn(query.containsKey(Call.ONLY_PARAMETER) ? forMembers : forClients, () -> api.admin()
                 .answer(exchange.request.getMethod(), exchange.path(), query, exchange.caller, exchange::body));
     }
 
@@ -239,6 +237,7 @@ final class ApiHandler extends Handler.Abstract implements AutoCloseable {
         failsafe.shutdownNow();
         admin.shutdownNow();
         peers.shutdownNow();
+        events.shutdownNow();
     }
 
     private interface Work {

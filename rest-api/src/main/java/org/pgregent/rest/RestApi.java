@@ -266,6 +266,8 @@ public final class RestApi {
                     PATCH_CONFIG,
                     PUT_CONFIG,
                     CHECK_CONFIG,
+                    READ_EVENTS,
+                    ANNOUNCE_EVENTS,
                     ADMIN_READ,
                     ADMIN_CHANGE,
                     FAILSAFE,

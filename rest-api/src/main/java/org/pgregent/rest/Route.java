@@ -44,6 +44,8 @@ public enum Route {
     PATCH_CONFIG("PATCH", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
     PUT_CONFIG("PUT", "/config", Access.ADMINISTRATOR, Lane.CHANGE),
     CHECK_CONFIG("POST", "/regent/check-config", Access.ADMINISTRATOR, Lane.ADMIN),
+    READ_EVENTS("POST", "/regent/events/read", Access.OPERATOR, Lane.EXCHANGE),
+    ANNOUNCE_EVENTS("POST", "/regent/events/announce", Access.OPERATOR, Lane.EXCHANGE),
     ADMIN_READ("GET", Endpoint.PREFIX + "*", Access.ADMINISTRATOR, Lane.ADMIN),
     ADMIN_CHANGE("POST", Endpoint.PREFIX + "*", Access.ADMINISTRATOR, Lane.ADMIN),
     FAILSAFE("POST", "/failsafe", Access.PRIMARY, Lane.FAILSAFE),
@@ -91,12 +93,16 @@ public enum Route {
         CHANGE,
         /** For {@link AdminApi} requests, which may wait for the backup repository or for other members. */
         ADMIN,
+        /**
+         * For the members' exchange of events. It needs no password, so it must not occupy the {@link #ADMIN} threads.
+         */
+        EXCHANGE,
         /** For failsafe requests. They must not queue, because the primary demotes itself if the reply is late. */
         FAILSAFE;
 
         /** Whether these requests are served even while a newly started agent is still waiting for the DCS. */
         boolean isAlwaysOpen() {
-            return this == PAGE || this == HEALTH || this == NODE || this == FAILSAFE;
+            return this == PAGE || this == HEALTH || this == NODE || this == EXCHANGE || this == FAILSAFE;
         }
     }
 

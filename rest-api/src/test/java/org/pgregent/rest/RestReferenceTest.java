@@ -87,6 +87,8 @@ class RestReferenceTest {
                         + " `?after=` takes the `cursor` of the previous response.";
             case ADMIN_READ -> "The queries of the [administration API](api-reference.md).";
             case ADMIN_CHANGE -> "Its actions. Those for backups, restores and upgrades also need a password.";
+            case READ_EVENTS -> "Returns this member's [events](events.md) to another.";
+            case ANNOUNCE_EVENTS -> "Makes this member read the events of another.";
             case CHECK_CONFIG ->
                 "Returns the `errors` that this node finds in the"
                         + " proposed `parameters` and `pooler`. It changes nothing.";

@@ -7,10 +7,12 @@ import java.net.http.HttpClient;
 import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.Set;
 import org.pgregent.admin.model.Problem;
 import org.pgregent.admin.model.Problem.Reason;
 import org.pgregent.admin.protocol.ApiJson;
 import org.pgregent.admin.protocol.Endpoint;
+import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.admin.protocol.Transport;
 import org.pgregent.config.RestConfig;
 import org.pgregent.host.net.HttpClients;
@@ -24,6 +26,9 @@ public final class MemberTransport implements Transport {
     private static final int BODY_MAX = 2 << 20;
 
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(10);
+
+    private static final Set<String> EVENT_EXCHANGE =
+            Set.of(PeerEndpoints.READ_EVENTS.path(), PeerEndpoints.ANNOUNCE_EVENTS.path());
 
     private record Client(TlsFiles files, HttpClient http) {}
 
@@ -52,8 +57,12 @@ public final class MemberTransport implements Transport {
         URI address = URI.create(url);
         boolean needsPassword =
                 method == Endpoint.Method.POST || address.getPath().startsWith(Endpoint.PREFIX);
-        Optional<String> password =
-                needsPassword && now.authenticatesCallers() ? now.outgoingCredentials() : Optional.empty();
+        // The events are exchanged unasked, which must not give an impostor a chance at the password.
+        boolean withholds =
+                EVENT_EXCHANGE.contains(address.getPath()) && !now.outgoing().verify();
+        Optional<String> password = needsPassword && !withholds && now.authenticatesCallers()
+                ? now.outgoingCredentials()
+                : Optional.empty();
         HttpResponse<String> response = HttpClients.send(
                 clientFor(now), RestRequests.withJson(method.name(), address, json, password), BODY_MAX, timeout);
         if (response.statusCode() == Reason.UNAUTHENTICATED.httpStatus() && !now.authenticatesCallers()) {

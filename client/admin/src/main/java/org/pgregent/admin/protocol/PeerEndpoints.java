@@ -172,12 +172,22 @@ public final class PeerEndpoints {
             get("peer/restart-check", ADMINISTRATOR, Empty.class, RunningAgent.class);
 
     /** Returns the events that this member has recorded or received after a position. */
-    public static final Endpoint<EventCursor, EventPage> READ_EVENTS =
-            post("peer/events/read", ADMINISTRATOR, EventCursor.class, EventPage.class);
+    public static final Endpoint<EventCursor, EventPage> READ_EVENTS = new Endpoint<>(
+            Endpoint.Method.POST,
+            "/regent/events/read",
+            Endpoint.Access.VIEWER,
+            EventCursor.class,
+            EventPage.class,
+            Optional.empty());
 
     /** Makes this member read the events of another. */
-    public static final Endpoint<EventSource, Empty> ANNOUNCE_EVENTS =
-            post("peer/events/announce", ADMINISTRATOR, EventSource.class, Empty.class);
+    public static final Endpoint<EventSource, Empty> ANNOUNCE_EVENTS = new Endpoint<>(
+            Endpoint.Method.POST,
+            "/regent/events/announce",
+            Endpoint.Access.VIEWER,
+            EventSource.class,
+            Empty.class,
+            Optional.empty());
 
     /** Records that the caller has just written this configuration directly to the DCS. */
     public static final Endpoint<ConfigVersion, Empty> CLAIM_CONFIG =

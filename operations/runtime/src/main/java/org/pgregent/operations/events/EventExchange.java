@@ -93,7 +93,8 @@ final class EventExchange {
             request.send(member);
             return Optional.empty();
         } catch (AdminException e) {
-            if (e.reason() == Reason.UNAVAILABLE || e.reason() == Reason.OUTCOME_UNKNOWN) {
+            // Even a rejection may pass, because the member may not know this agent's address yet.
+            if (e.reason() != Reason.UNSUPPORTED) {
                 done.remove(member.name().value());
             }
             return Optional.of(e.problem());
