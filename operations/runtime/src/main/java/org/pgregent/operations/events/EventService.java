@@ -65,7 +65,7 @@ public final class EventService implements AutoCloseable {
         this.recorder = recorder;
         this.webhook = webhook;
         ClusterAccess cluster = dispatcher.cluster();
-        HealthChanges changes = new HealthChanges(cluster.me(), health, log, recorder);
+        HealthChanges changes = new HealthChanges(cluster.me(), health, log, recorder, this::post);
         Deadline startup = Deadline.in(STARTUP);
         this.exchange = new EventExchange(
                 dispatcher.members(), log, () -> cluster.lastKnown().members());
@@ -100,6 +100,10 @@ public final class EventService implements AutoCloseable {
     private void onOwnEvent(Event event) {
         exchange.noteOwnEvent();
         exchanging.wake();
+        post(event);
+    }
+
+    private void post(Event event) {
         if (webhook.offer(event)) {
             posting.wake();
         }

@@ -4,7 +4,9 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.pgregent.admin.model.Event;
 import org.pgregent.admin.model.HealthCode;
@@ -13,6 +15,7 @@ import org.pgregent.admin.model.HealthReport;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
+import org.pgregent.pg.observe.CommitProbe;
 
 /**
  * Records each change of the cluster's health. The leader does that. Without a leader or a quorum, it is the first of
@@ -30,9 +33,18 @@ final class HealthChanges {
     private final Supplier<HealthReport> health;
     private final EventLog log;
     private final EventRecorder recorder;
+    private final Consumer<Event> repeater;
     private boolean differedBefore;
+    private boolean hasReported;
 
-    HealthChanges(NodeName me, Supplier<HealthReport> health, EventLog log, EventRecorder recorder) {
+    /** @param repeater posts an alert again */
+    HealthChanges(
+            NodeName me,
+            Supplier<HealthReport> health,
+            EventLog log,
+            EventRecorder recorder,
+            Consumer<Event> repeater) {
+        this.repeater = repeater;
         this.me = me;
         this.health = health;
         this.log = log;
@@ -49,8 +61,15 @@ final class HealthChanges {
         }
         HealthReport report = health.get();
         Event.Condition condition = conditionOf(report);
-        boolean differs = isReporter(cluster, report)
-                && !log.latest(Event.Category.HEALTH).flatMap(Event::health).equals(Optional.of(condition));
+        Optional<Event> recorded = log.latest(Event.Category.HEALTH)
+                .filter(latest -> latest.health().equals(Optional.of(condition)));
+        boolean reports = isReporter(cluster, report);
+        boolean differs = reports && recorded.isEmpty();
+        if (reports && !hasReported && report.state() != HealthReport.State.OK) {
+            // The agent that has recorded this may have exited before its webhook answered.
+            recorded.ifPresent(repeater);
+        }
+        hasReported |= reports;
         // A single check is not enough, because it may fall into a switchover.
         if (differs && differedBefore) {
             recorder.healthChange(report, condition);
@@ -60,15 +79,21 @@ final class HealthChanges {
         return unsettled ? WHILE_CHANGING : INTERVAL;
     }
 
+    /** Without the DCS, the agents may remember different leaders, so the order rests on what they have just found. */
     private boolean isReporter(ClusterView cluster, HealthReport report) {
-        Comparator<NodeName> leaderFirst = Comparator.comparing((NodeName name) -> !cluster.isLeader(name))
-                .thenComparing(Comparator.naturalOrder());
+        if (cluster.reachable() && cluster.isLeader(me)) {
+            return true;
+        }
+        Comparator<Map.Entry<String, HealthReport.NodeHealth>> primaryFirst = Comparator.comparing(
+                node -> !node.getValue().postgres().equalsIgnoreCase(CommitProbe.State.COMMITS.name()));
         return report.nodes().entrySet().stream()
                 .filter(node -> node.getValue().answers())
-                .map(node -> NodeName.describing(node.getKey()))
-                .filter(name ->
-                        cluster.member(name).map(MemberView::runsPgregent).orElse(false))
-                .noneMatch(name -> leaderFirst.compare(name, me) < 0);
+                .filter(node -> cluster.member(NodeName.describing(node.getKey()))
+                        .map(MemberView::runsPgregent)
+                        .orElse(true))
+                .min(primaryFirst.thenComparing(Map.Entry::getKey))
+                .map(first -> first.getKey().equals(me.value()))
+                .orElse(true);
     }
 
     private static Event.Condition conditionOf(HealthReport report) {

@@ -98,7 +98,8 @@ class EventsTest {
                         "f",
                         Optional.empty()),
                 log,
-                recorder);
+                recorder,
+                event -> {});
         while (found.hasNext()) {
             changes.check(ClusterView.UNKNOWN);
         }
