@@ -25,22 +25,28 @@ public final class SyncStandbySelector {
                 .filter(member -> isEligible(s, sync, member))
                 .toList();
         Lsn furthest = eligible.stream().map(member -> position(s, member)).reduce(Lsn.ZERO, Lsn::max);
-        List<MemberView> ranked = eligible.stream()
+        List<MemberView> available = eligible.stream()
                 .filter(member ->
                         settings.maximumLag() <= 0 || position(s, member).behind(furthest) <= settings.maximumLag())
                 .sorted(bestFirst(s, sync))
                 .toList();
+        List<MemberView> ranked = withoutDispensable(available);
         // Quorum mode uses all eligible standbys, but those tagged nofailover only to reach synchronous_node_count: if
-        // only nofailover standbys had confirmed a commit, no node could be promoted. The same holds for a standby
-        // in maintenance, which may be rebooted at any time.
+        // only nofailover standbys had confirmed a commit, no node could be promoted.
         Stream<MemberView> quorum = ranked.stream()
-                .filter(member -> settings.isQuorum()
-                        && !member.tags().noFailover()
-                        && !member.tags().inMaintenance());
+                .filter(member -> settings.isQuorum() && !member.tags().noFailover());
         NavigableSet<String> chosen =
                 StandbyNames.setOf(Stream.concat(ranked.stream().limit(settings.nodeCount()), quorum)
                         .map(member -> member.name().value()));
         return new StandbyNames(Math.min(settings.nodeCount(), chosen.size()), chosen, settings.isQuorum());
+    }
+
+    /** A standby in maintenance may be rebooted at any time, so it is synchronous only if it is still the best. */
+    private static List<MemberView> withoutDispensable(List<MemberView> bestFirst) {
+        return Stream.concat(
+                        bestFirst.stream().limit(1), bestFirst.stream().skip(1).filter(member -> !member.tags()
+                                .inMaintenance()))
+                .toList();
     }
 
     private static boolean isEligible(Situation s, SyncView sync, MemberView member) {

@@ -11,6 +11,7 @@ import org.pgregent.config.ClientConfig;
 import org.pgregent.config.ServerList;
 import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
 import org.pgregent.dcs.spi.DcsException;
@@ -74,6 +75,10 @@ public final class NodeRemoval {
         if (ClusterJson.isPaused(cluster)) {
             throw new SetupException("the cluster is paused, so PostgreSQL on " + name
                     + " keeps running without its agent: stop it there, then run 'regentctl resume'");
+        }
+        Optional<String> marked = MaintenanceMarks.in(cluster).obstacle();
+        if (marked.isPresent()) {
+            throw new SetupException(marked.get() + ", with --no-wait if it is gone for good");
         }
         if (!hasRunningLeader(cluster)) {
             throw new SetupException("the cluster has no running leader, so " + name

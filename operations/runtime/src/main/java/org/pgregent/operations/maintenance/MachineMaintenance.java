@@ -93,7 +93,14 @@ public record MachineMaintenance(Dispatcher dispatcher) {
                     .await(leader, switchover, NewLeader.class, step -> {})
                     .summary());
             // Until it follows the new leader, it may still be archiving its last WAL.
-            awaitCatchUp(node, waiting);
+            waiting.until(() -> require(
+                    cluster()
+                            .read()
+                            .member(node)
+                            .filter(member ->
+                                    RebootCheck.streams(member) || member.tags().noStream())
+                            .isPresent(),
+                    node + " does not follow the new leader yet"));
         }
         waiting.until(() -> {
             ClusterView now = cluster().read();

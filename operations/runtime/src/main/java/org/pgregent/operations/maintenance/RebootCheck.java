@@ -65,9 +65,7 @@ record RebootCheck(ClusterView cluster, Settings settings, MaintenanceStart requ
         require(
                 replacements.isEmpty() || replacements.stream().anyMatch(sync.get()::isVoter),
                 "no other standby is synchronous yet");
-        require(
-                replacements.size() < settings.sync().nodeCount() || !sync.get().isVoter(node()),
-                node() + " is still a synchronous standby");
+        require(replacements.isEmpty() || !sync.get().isVoter(node()), node() + " is still a synchronous standby");
     }
 
     /** Whether the leader makes this member synchronous rather than one in maintenance. */
