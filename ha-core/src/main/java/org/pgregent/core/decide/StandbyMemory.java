@@ -23,7 +23,9 @@ public record StandbyMemory(Optional<Long> leavingSince, Optional<Long> cloneRun
             return NONE;
         }
         Optional<Long> now = Optional.of(s.now().monotonicNanos());
-        boolean leaves = s.node().shutdownRequested()
+        // In a pause, PostgreSQL keeps running when its agent exits.
+        boolean stopsWithAgent = s.node().shutdownRequested() && !s.paused();
+        boolean leaves = stopsWithAgent
                 || s.memory().restart().underWay().isPresent()
                 || s.cluster().change().restoresInPlaceOn(s.me());
         boolean cloneRuns = s.postgres().sync().newClone()

@@ -214,8 +214,11 @@ public final class AgentRestarts {
         if (!directs(restart) || anotherLeads) {
             throw new FailedException("the leader has changed");
         }
-        if (cluster().lastCycle().node().postgres().isStopped()) {
-            throw new FailedException("PostgreSQL on " + cluster().me() + " has stopped");
+        // No server is started during the pause, so waiting would only prolong the failure.
+        Optional<MemberView> stopped =
+                view.members().stream().filter(MemberView::reportsDown).findFirst();
+        if (stopped.isPresent()) {
+            throw new FailedException("PostgreSQL on " + stopped.get().name() + " has stopped");
         }
         return restart;
     }
