@@ -43,6 +43,7 @@ final class PgServer {
     private static final Logger LOG = LoggerFactory.getLogger(PgServer.class);
     private static final Duration RELOAD = Duration.ofSeconds(5);
     private static final Duration UNCONFIRMED_RELOAD = Duration.ofSeconds(1);
+    private static final Duration USUAL_RELOAD = Duration.ofMillis(100);
     private static final Duration POLL = Duration.ofMillis(10);
     private static final Duration PREPARATION_TIMEOUT = Duration.ofMinutes(10);
 
@@ -272,14 +273,43 @@ final class PgServer {
             return false;
         }
         writtenFor = role.standby() ? Role.REPLICA : Role.PRIMARY;
+        StandbyNames names = settings.synchronous().orElseThrow().names();
+
         gate.around(false, () -> signalReload(deadline));
         runReloadCallback(settings);
-        boolean loaded = changes.loadedStandbyNames(deadline.atMost(RELOAD))
-                .equals(settings.synchronous().orElseThrow().names());
+        if (role.standby() && hasSignaledAllProcesses(names, deadline.atMost(RELOAD))) {
+            return true;
+        }
+        boolean loaded = changes.loadedStandbyNames(deadline.atMost(RELOAD)).equals(names);
         if (!loaded) {
             files.markReloadIgnored();
         }
         return loaded;
+    }
+
+    /**
+     * Confirms a reload without the login that would delay a promotion. A postmaster that has signaled one session does
+     * not sleep until it has signaled all its processes.
+     */
+    private boolean hasSignaledAllProcesses(StandbyNames names, Deadline deadline) throws InterruptedException {
+        Deadline worthWaiting = deadline.atMost(USUAL_RELOAD);
+        try {
+            while (worthWaiting.awaitNextAttempt(POLL)) {
+                if (changes.standbyNamesOfOpenSession(deadline).equals(names) && isPostmasterAsleep()) {
+                    return true;
+                }
+            }
+        } catch (PostgresException e) {
+            LOG.debug("The heartbeat session cannot confirm the reload, so a new session will", e);
+        }
+        return false;
+    }
+
+    private boolean isPostmasterAsleep() {
+        return process.postmaster()
+                .flatMap(known -> ProcFs.stat(known.pid()))
+                .filter(now -> now.state() == 'S')
+                .isPresent();
     }
 
     /** The files are already written, so without this mark no later HA cycle would see that the reload is missing. */

@@ -130,6 +130,14 @@ public final class ConfigChanges {
         });
     }
 
+    /** Returns the names that the heartbeat session has, which saves a login. */
+    public StandbyNames standbyNamesOfOpenSession(Deadline deadline) throws PostgresException, InterruptedException {
+        return sql.query(
+                "querying synchronous_standby_names",
+                deadline,
+                statement -> StandbyNames.parse(LocalSql.text(statement, "SHOW synchronous_standby_names")));
+    }
+
     /** Whether the server can parse pg_hba.conf. If it cannot, it keeps its current rules. */
     public boolean isHbaValid(Deadline deadline) throws InterruptedException {
         try {
