@@ -9,6 +9,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.StandbyCluster;
 
 /**
@@ -115,7 +116,8 @@ public final class HarmlessSettings {
             return onlyCompared || plain;
         }
         if (path.size() == 1) {
-            return AGENT.matcher(last).matches();
+            boolean endsAgentRestart = last.equals(AgentRestart.KEY) && value == null;
+            return endsAgentRestart || AGENT.matcher(last).matches();
         }
         if (!path.get(0).equals("postgresql")) {
             return false;

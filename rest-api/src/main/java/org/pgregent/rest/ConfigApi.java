@@ -6,6 +6,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import org.pgregent.config.HarmlessSettings;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.CrossSite;
 import org.pgregent.core.model.DynamicConfig;
@@ -64,7 +65,7 @@ public final class ConfigApi {
         if (after.equals(before.get().value())) {
             return Reply.json(200, after.document());
         }
-        Optional<Reply> refusal = refusal(before, after, authenticated);
+        Optional<Reply> refusal = refusal(before, after, change, authenticated);
         if (refusal.isPresent()) {
             return refusal.get();
         }
@@ -80,17 +81,25 @@ public final class ConfigApi {
         return Reply.json(200, after.document());
     }
 
-    /** Replaces the whole configuration unconditionally. */
+    /** Replaces the whole configuration. */
     Reply put(Map<String, Object> document, boolean authenticated, String caller) {
         DynamicConfig after = new DynamicConfig(document);
         try {
             Optional<Versioned<DynamicConfig>> before = read();
-            Optional<Reply> refusal = refusal(before, after, authenticated);
+            Optional<Reply> refusal = refusal(before, after, Map.of(), authenticated);
             if (refusal.isPresent()) {
                 return refusal.get();
             }
             boolean same = before.map(Versioned::value).equals(Optional.of(after));
-            if (!same && write(before, after, caller, Expect.anything())) {
+            // The next step of a restart of the agents could make the refusal necessary.
+            Expect expect = before.filter(
+                            config -> AgentRestart.in(config.value()).isPresent())
+                    .<Expect>map(config -> Expect.at(new Version(config.version())))
+                    .orElse(Expect.anything());
+            if (!same) {
+                if (!write(before, after, caller, expect)) {
+                    return Reply.text(409, "the configuration was modified concurrently; review it and try again");
+                }
                 logChange(after);
             }
         } catch (DcsException e) {
@@ -100,9 +109,16 @@ public final class ConfigApi {
     }
 
     private static Optional<Reply> refusal(
-            Optional<Versioned<DynamicConfig>> before, DynamicConfig after, boolean authenticated) {
+            Optional<Versioned<DynamicConfig>> before,
+            DynamicConfig after,
+            Map<String, Object> patch,
+            boolean authenticated) {
         Map<String, Object> former =
                 before.map(config -> config.value().document()).orElse(Map.of());
+        Optional<String> objection = AgentRestart.objection(new DynamicConfig(former), after, patch);
+        if (objection.isPresent()) {
+            return Optional.of(Reply.text(412, objection.get()));
+        }
         Optional<CrossSite> unsupported = CrossSite.introducedBy(new DynamicConfig(former), after);
         if (unsupported.isPresent()) {
             return Optional.of(Reply.text(400, unsupported.get().problemAndRemedy() + " Nothing was changed"));

@@ -17,6 +17,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 import org.pgregent.core.cluster.ClusterLayout;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.Settings;
 import org.pgregent.dcs.spi.Dcs;
 import org.pgregent.dcs.spi.DcsException;
@@ -305,5 +306,15 @@ class ConfigApiTest {
             case 6 -> random(random, depth - 1);
             default -> new java.math.BigInteger(200, random);
         };
+    }
+
+    @Test
+    void onlyAnExplicitRequestEndsThePauseOfAPrimaryWhoseAgentIsRestarted() throws DcsException {
+        store("{\"ttl\": 9, \"pause\": \"on\", \"regent_agent_restart\": {\"director\": \"n1\", \"exiting\": \"n1\"}}");
+        assertThat(api.put(Map.of("ttl", 9), true, "a test").status()).isEqualTo(412);
+        assertThat(api.patch(Map.of("pause", false), true, "a test").status()).isEqualTo(412);
+        assertThat(api.patch(AgentRestart.endWithResumption(), false, "a test").status())
+                .isEqualTo(200);
+        assertThat(stored()).doesNotContain("pause");
     }
 }

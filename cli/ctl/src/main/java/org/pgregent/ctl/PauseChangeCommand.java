@@ -39,12 +39,15 @@ abstract class PauseChangeCommand extends CtlCommand {
     final int run() throws CtlException {
         Cluster cluster = cluster(name);
         ClusterState state = cluster.state();
-        boolean takesPauseOver = pause && state.paused() && isPausedForRestart(cluster);
+        boolean takesPauseOver = pause && state.paused() && AgentRestart.ownsPause(configOf(cluster));
         if (state.paused() == pause && !takesPauseOver) {
             throw new CtlException(pause ? "Cluster is already paused" : "Cluster is not paused");
         }
-        confirm(state);
         Map<String, Object> change = new HashMap<>();
+        if (acceptsPrimaryWithoutAgent(state)
+                && AgentRestart.in(configOf(cluster)).isPresent()) {
+            change.putAll(AgentRestart.end());
+        }
         change.put("pause", pause ? true : null);
         Answer answer = patchFirstReachable(state, change);
         if (!answer.isOk()) {
@@ -61,14 +64,15 @@ abstract class PauseChangeCommand extends CtlCommand {
         return 0;
     }
 
-    private static boolean isPausedForRestart(Cluster cluster) throws CtlException {
-        return cluster.config()
-                .filter(config -> AgentRestart.ownsPause(new DynamicConfig(config.document())))
-                .isPresent();
+    private static DynamicConfig configOf(Cluster cluster) throws CtlException {
+        return new DynamicConfig(
+                cluster.config().map(Cluster.SharedConfig::document).orElse(Map.of()));
     }
 
     /** Subclasses override this to ask the operator for confirmation before anything is changed. */
-    void confirm(ClusterState state) throws CtlException {}
+    boolean acceptsPrimaryWithoutAgent(ClusterState state) throws CtlException {
+        return false;
+    }
 
     private Answer patchFirstReachable(ClusterState state, Map<String, Object> change) throws CtlException {
         for (Member member : state.leaderFirst()) {

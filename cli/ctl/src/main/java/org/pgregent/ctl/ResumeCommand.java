@@ -29,7 +29,7 @@ final class ResumeCommand extends PauseChangeCommand {
      * resume, a standby could be promoted while nothing stops that primary.
      */
     @Override
-    void confirm(ClusterState state) throws CtlException {
+    boolean acceptsPrimaryWithoutAgent(ClusterState state) throws CtlException {
         Optional<Member> leader = state.leader();
         boolean unattended = leader.isPresent()
                 ? !answers(leader.get())
@@ -44,6 +44,7 @@ final class ResumeCommand extends PauseChangeCommand {
                 throw new CtlException("Aborting resume");
             }
         }
+        return unattended || force;
     }
 
     private boolean answers(Member member) throws CtlException {

@@ -59,6 +59,23 @@ public record AgentRestart(
         return resumesFirst && ownsPause(config) ? DynamicPatch.applied(config, Map.of(PAUSE, false)) : config;
     }
 
+    /**
+     * Returns why an operator's change must wait: it would end the pause while the primary may have no agent and no
+     * guard. A patch that includes {@link #end} overrides this.
+     */
+    public static Optional<String> objection(DynamicConfig before, DynamicConfig after, Map<String, ?> patch) {
+        boolean endsPause = FlagKey.PAUSE.in(before.document()) && !FlagKey.PAUSE.in(after.document());
+        if (!endsPause || patch.containsKey(KEY)) {
+            return Optional.empty();
+        }
+        return in(before)
+                .filter(restart -> restart.exiting.equals(Optional.of(restart.director)))
+                .map(restart -> "the agent of the primary " + restart.director
+                        + " is being restarted, so ending the pause could give two primaries:"
+                        + " wait, or start that agent."
+                        + " If its PostgreSQL is down, run 'regentctl resume --force'");
+    }
+
     public boolean tellsToExit(String process) {
         return !resuming && exiting.map(processes::get).equals(Optional.of(process));
     }

@@ -58,6 +58,9 @@ class UpgradingGuideIT {
         standby.run("pkill -KILL -u root -x java");
         standby.await("! regentctl list | grep Leader", "");
         standby.await("regentctl health -f json || true", "critical.*agent_restart_without_primary");
+        assertThat(standby.start("regentctl edit-config --force -s pause=null", "")
+                        .exitsWith(1))
+                .contains("two primaries");
         assertThat(cluster.primary()).isSameAs(primary);
         primary.run("rm /run/broken-package; systemctl start pgregent");
         standby.await("regentctl operations | tail -1", "succeeded +restart of the agents.*on again");

@@ -11,6 +11,7 @@ import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.pgregent.core.cluster.Json;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.ctl.client.MemberApi.Answer;
 import org.pgregent.host.net.FailureMessages;
@@ -120,6 +121,8 @@ final class ApiCluster implements Cluster {
     @Override
     public boolean updateConfig(SharedConfig seen, Map<String, Object> next) throws CtlException {
         Map<String, Object> patch = difference(seen.document(), next);
+        // Only 'regentctl resume' may end a restart of the agents.
+        patch.remove(AgentRestart.KEY);
         // The user may have spent a long time in the editor.
         if (overlap(patch, difference(seen.document(), getJsonObject("/config")))) {
             return false;

@@ -17,7 +17,9 @@ import org.pgregent.admin.protocol.PeerEndpoints;
 import org.pgregent.admin.protocol.PeerEndpoints.ConfigVersion;
 import org.pgregent.core.cluster.ClusterJson;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.ClusterView;
+import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.FailoverRequest;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.Versioned;
@@ -119,6 +121,11 @@ public final class DcsCluster implements Cluster {
 
     @Override
     public boolean updateConfig(SharedConfig seen, Map<String, Object> next) throws CtlException {
+        Optional<String> objection =
+                AgentRestart.objection(new DynamicConfig(seen.document()), new DynamicConfig(next), Map.of());
+        if (objection.isPresent()) {
+            throw new CtlException(objection.get());
+        }
         WriteResult result = put(layout.config(), layout.renderObject(next), Expect.at(new Version(seen.version())));
         if (result instanceof WriteResult.Written written) {
             claim(written.version());

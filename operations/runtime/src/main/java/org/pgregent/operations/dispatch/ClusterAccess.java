@@ -14,6 +14,7 @@ import org.pgregent.core.agent.LocalNode;
 import org.pgregent.core.agent.StatusBoard;
 import org.pgregent.core.agent.StatusBoard.Cycle;
 import org.pgregent.core.cluster.ClusterLayout;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DynamicConfig;
 import org.pgregent.core.model.DynamicPatch;
@@ -131,6 +132,10 @@ public record ClusterAccess(LocalNode local, StatusBoard board, Dcs dcs, Clock c
     public void patchConfig(ClusterView seen, Map<String, Object> patch, Optional<String> caller)
             throws AdminException {
         DynamicConfig after = DynamicPatch.applied(configOf(seen), patch);
+        Optional<String> objection = AgentRestart.objection(configOf(seen), after, patch);
+        if (objection.isPresent()) {
+            throw new RefusedException(objection.get());
+        }
         Version version =
                 write(layout().config(), seen.config().map(Versioned::version), after.document(), Optional.empty());
         audit.configChange(
