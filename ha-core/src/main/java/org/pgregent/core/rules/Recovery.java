@@ -8,6 +8,7 @@ import org.pgregent.core.decide.Action;
 import org.pgregent.core.decide.Decision;
 import org.pgregent.core.decide.RecoveryMemory;
 import org.pgregent.core.decide.Situation;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.KeptCommits;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.PostgresView.Control;
@@ -69,6 +70,12 @@ final class Recovery {
         }
         if (s.anotherLeads() && (s.memory().handover().doneNanos().isPresent() || isRejoining(s))) {
             return Optional.empty();
+        }
+        if (s.iLead() && AgentRestart.ownsPause(s.cluster().dynamicConfig())) {
+            // No operator has stopped it. After the pause it is started in place, which unlike a failover loses
+            // nothing.
+            return s.waitBecause("postgres is not running:"
+                    + " keeping the leader key until the restart of the agents has ended its pause");
         }
         return s.iLead()
                 ? s.releaseKey(

@@ -66,6 +66,19 @@ class RoutineTest {
         assertThatThrownBy(() -> endPauseAndDie(false)).hasMessageContaining("lease");
     }
 
+    @Test
+    void aPrimaryThatCrashesInThatPauseIsStartedInPlace() {
+        begin("off");
+        cluster.operator().set(AgentRestart.KEY, Map.of("director", leader.name()));
+        cluster.operator().set("pause", "on");
+        run(3);
+        leader.postgres().kill("a crash");
+        run(2);
+        cluster.operator().set("pause", false);
+        run(30);
+        assertThat(cluster.primary()).contains(leader);
+    }
+
     private void endPauseAndDie(boolean resumesFirst) {
         begin(QUORUM);
         cluster.operator().set("pause", "on");

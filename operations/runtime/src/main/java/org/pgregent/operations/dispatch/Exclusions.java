@@ -54,6 +54,8 @@ public final class Exclusions {
             return !CONCURRENT.contains(one);
         }
         Set<OperationKind> both = Set.of(one, other);
-        return OF_COPIES.containsAll(both) || OF_SERVERS.containsAll(both);
+        // An end that is still waiting would remove the mark of a later start.
+        boolean concernMarks = both.equals(Set.of(OperationKind.MAINTENANCE_START, OperationKind.MAINTENANCE_END));
+        return concernMarks || OF_COPIES.containsAll(both) || OF_SERVERS.containsAll(both);
     }
 }

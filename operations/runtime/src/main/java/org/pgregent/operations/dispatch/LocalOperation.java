@@ -175,7 +175,12 @@ final class LocalOperation implements Progress {
             LOG.info("Operation {} has succeeded: {}", first.id(), result.summary());
         } catch (AdminException | PostgresException | IOException | InterruptedException e) {
             fail(e);
-            LOG.warn("Operation {} has ended: {}", first.id(), status().summary());
+            boolean continues = first.kind() == OperationKind.AGENT_RESTART && e instanceof InterruptedException;
+            if (continues) {
+                LOG.info("The next agent continues operation {}", first.id());
+            } else {
+                LOG.warn("Operation {} has ended: {}", first.id(), status().summary());
+            }
         } catch (RuntimeException | Error e) {
             fail(e);
             LOG.error("Operation {} has failed because of a defect of the agent", first.id(), e);

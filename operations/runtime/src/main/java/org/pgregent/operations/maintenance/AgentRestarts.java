@@ -85,9 +85,9 @@ public final class AgentRestarts {
                 .registry()
                 .start(OperationKind.AGENT_RESTART, origin, progress -> {
                     begin(progress);
-                    return carryOn(progress);
+                    return continueRestart(progress);
                 }));
-        dispatcher.registry().continueAgentRestart(this::carryOn);
+        dispatcher.registry().continueAgentRestart(this::continueRestart);
         cluster().board().onCycle(this::adoptUnattendedRestart);
     }
 
@@ -111,7 +111,7 @@ public final class AgentRestarts {
             return;
         }
         try {
-            dispatcher.registry().start(OperationKind.AGENT_RESTART, Origin.AGENT, this::carryOn);
+            dispatcher.registry().start(OperationKind.AGENT_RESTART, Origin.AGENT, this::continueRestart);
         } catch (AdminException e) {
             LOG.debug("The restart of the agents cannot continue before the next HA cycle", e);
         }
@@ -153,7 +153,7 @@ public final class AgentRestarts {
      * Does the remaining steps. When this agent's own turn comes, the thread is interrupted, and the next process
      * begins here again.
      */
-    private Completed carryOn(Progress progress) throws AdminException, InterruptedException {
+    private Completed continueRestart(Progress progress) throws AdminException, InterruptedException {
         progress.pointOfNoReturn();
         new Waiting(step -> {}, Deadline.UNLIMITED)
                 .until(() -> require(cluster().lastCycle().cluster().reachable(), "the DCS does not answer"));
@@ -196,7 +196,7 @@ public final class AgentRestarts {
             boolean isOld = agent.isPresent()
                     && agent.get().id().equals(restart.processes().get(name));
             if (isOld) {
-                orderExit(name, restart, view, progress);
+                requestExit(name, restart, view, progress);
             }
             require(
                     !isOld && agent.filter(RunningAgent::ready).isPresent(),
@@ -239,16 +239,17 @@ public final class AgentRestarts {
         }
     }
 
-    private void orderExit(String name, AgentRestart restart, ClusterView view, Progress progress)
+    private void requestExit(String name, AgentRestart restart, ClusterView view, Progress progress)
             throws AdminException {
         if (restart.resuming()) {
-            throw new FailedException("it was given up before the turn of " + name);
+            throw new FailedException("it was aborted before it reached " + name);
         }
         if (restart.exiting().equals(Optional.of(name))) {
             return;
         }
         for (MemberView member : view.members()) {
             require(Boolean.TRUE.equals(member.fields().get("pause")), "not all members have seen the pause");
+            RebootCheck.requireSynchronousIfWanted(member, view, cluster().settingsOf(view));
         }
         DcsServers.probe(cluster(), view).requireEmbeddedServing();
         progress.accept("Restarting the agent of " + name);

@@ -23,8 +23,6 @@ import org.pgregent.core.model.MaintenanceMarks;
 import org.pgregent.core.model.MaintenanceMarks.Machine;
 import org.pgregent.core.model.MemberView;
 import org.pgregent.core.model.NodeName;
-import org.pgregent.core.model.Settings;
-import org.pgregent.core.model.SyncView;
 import org.pgregent.operations.dispatch.ClusterAccess;
 import org.pgregent.operations.dispatch.Dispatcher;
 import org.pgregent.operations.dispatch.MemberCalls;
@@ -168,16 +166,11 @@ public record MachineMaintenance(Dispatcher dispatcher) {
     /** Throws until the member can take over, so that the maintenance of the next machine can begin at once. */
     private void requireInService(NodeName node) throws RefusedException {
         ClusterView now = cluster().read();
-        Settings settings = cluster().settingsOf(now);
+
         MemberView member = now.member(node)
                 .filter(key -> !key.tags().inMaintenance())
                 .orElseThrow(() -> new RefusedException(node + " has not seen the end of its maintenance"));
-        Optional<SyncView> sync = now.bindingSync(settings);
-        if (sync.isPresent() && RebootCheck.isPreferredForCommits(member)) {
-            boolean isWanted = settings.sync().isQuorum()
-                    || sync.get().voters().size() < settings.sync().nodeCount();
-            require(!isWanted || sync.get().isMember(node), node + " is not a synchronous standby yet");
-        }
+        RebootCheck.requireSynchronousIfWanted(member, now, cluster().settingsOf(now));
     }
 
     private void unmark(String node, Progress progress) throws AdminException, InterruptedException {

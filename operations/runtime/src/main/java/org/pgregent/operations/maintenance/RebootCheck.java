@@ -68,8 +68,21 @@ record RebootCheck(ClusterView cluster, Settings settings, MaintenanceStart requ
         require(replacements.isEmpty() || !sync.get().isVoter(node()), node() + " is still a synchronous standby");
     }
 
+    /** Throws while the leader is still about to make this member a synchronous standby. */
+    static void requireSynchronousIfWanted(MemberView member, ClusterView cluster, Settings settings)
+            throws RefusedException {
+        Optional<SyncView> sync = cluster.bindingSync(settings);
+        if (sync.isPresent() && isPreferredForCommits(member)) {
+            boolean isWanted = settings.sync().isQuorum()
+                    || sync.get().voters().size() < settings.sync().nodeCount();
+            require(
+                    !isWanted || sync.get().isMember(member.name()),
+                    member.name() + " is not a synchronous standby yet");
+        }
+    }
+
     /** Whether the leader makes this member synchronous rather than one in maintenance. */
-    static boolean isPreferredForCommits(MemberView member) {
+    private static boolean isPreferredForCommits(MemberView member) {
         Tags tags = member.tags();
         return streams(member)
                 && !tags.noSync()
@@ -90,14 +103,14 @@ record RebootCheck(ClusterView cluster, Settings settings, MaintenanceStart requ
     }
 
     private boolean holdsCommits(MemberView member) {
-        boolean mayBeSynchronous = streams(member) && !member.tags().noSync() && !cascadesFromStayingStandby(member);
+        boolean mayBeSynchronous = streams(member) && !member.tags().noSync() && !cascades(member);
         return cluster.isLeader(member.name()) || mayBeSynchronous;
     }
 
-    private boolean cascadesFromStayingStandby(MemberView member) {
+    /** After a switchover, the upstream may be the primary. The check is repeated then. */
+    private boolean cascades(MemberView member) {
         return !cluster.isLeader(node())
-                && cluster.cascadeAbove(member.name(), member.tags()).stream().anyMatch(upstream -> !leaving()
-                        .contains(upstream.name().value()));
+                && !cluster.cascadeAbove(member.name(), member.tags()).isEmpty();
     }
 
     private Stream<MemberView> staying() {

@@ -81,6 +81,13 @@ class RoutineChecksTest {
     }
 
     @Test
+    void aCascadingStandbyDoesNotReplaceItsUpstream() throws Exception {
+        standby("n3", Map.of("replicatefrom", "n2"));
+        assertThatThrownBy(() -> admit(new MaintenanceStart("n2", false, false), "n1 n2 n3"))
+                .hasMessageContaining("no synchronous standby");
+    }
+
+    @Test
     void aDcsServerThatIsDownCounts() {
         assertThatThrownBy(() -> admit(new MaintenanceStart("n2", false, true), "n1 n2"))
                 .hasMessageContaining("no majority");
