@@ -13,7 +13,7 @@ groups:
           runbook_url: "docs/runbook.md#{{ $labels.check }}"
 
       - alert: PgregentHealthWarning
-        expr: max by (scope, check) (pgregent_health{check!~"pause|pending_restart|versions"}) == 1
+        expr: max by (scope, check) (pgregent_health{check!~"pause|maintenance|pending_restart|versions"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -23,7 +23,7 @@ groups:
 
       # These findings are normal during maintenance.
       - alert: PgregentMaintenanceUnfinished
-        expr: max by (scope, check) (pgregent_health{check=~"pause|pending_restart|versions"}) == 1
+        expr: max by (scope, check) (pgregent_health{check=~"pause|maintenance|pending_restart|versions"}) == 1
         for: 1h
         labels:
           severity: warning

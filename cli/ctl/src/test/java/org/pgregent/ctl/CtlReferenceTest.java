@@ -38,7 +38,7 @@ public class CtlReferenceTest {
 
             | Command | Source of the cluster state |
             | --- | --- |
-            | `regentctl -c node1.yml list` | The DCS in an agent's configuration file |
+            | `regentctl -c node1.yml list` | The DCS in an agent's configuration file or, with the embedded quorum, the local agent |
             | `regentctl -d etcd3://10.0.0.7:2379 list main` | The DCS at this URL |
             | `regentctl --api-url http://10.0.0.1:8008 list` | Any member's REST API; no DCS access is needed |
 
@@ -65,7 +65,7 @@ public class CtlReferenceTest {
             running or streaming, or a missing leader. To see why a member is in its state, run
             `regentctl explain -m node2`.
 
-            * For maintenance on one member, run `switchover` if it is the leader, then stop its agent.
+            * To reboot a machine, run `maintenance start NODE` before and `maintenance end NODE` afterwards.
             * For maintenance on all members, run `pause --wait` before and `resume --wait` afterwards.
             * To change a parameter that requires a restart, run `edit-config -p max_connections=200`, then
               `restart --rolling --pending`.

@@ -208,7 +208,8 @@ final class GlobalKeys {
                 Key.of(
                                 NumberKey.FAILOVER_PRIORITY,
                                 "among equally up-to-date standbys,"
-                                        + " the one with the highest priority is promoted; 0 means never")
+                                        + " the one with the highest priority is promoted;"
+                                        + " 0 means never, unless `nofailover` is false")
                         .reloads(),
                 Key.of(
                                 FlagKey.NOLOADBALANCE,

@@ -204,7 +204,7 @@ public final class Agent implements AutoCloseable {
         ports.waker().run();
     }
 
-    /** Lets an {@link AgentRestart} that names this process ID make the agent exit. */
+    /** Sets the random ID by which an {@link AgentRestart} requests this agent's exit. */
     public void allowRestart(String process) {
         restartableProcess = Optional.of(process);
     }

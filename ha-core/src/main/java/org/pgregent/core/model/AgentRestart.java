@@ -12,7 +12,7 @@ import java.util.TreeMap;
  * atomically with the pause in which the agents exit.
  *
  * @param director the member that was the leader at the beginning. Its agent directs the restart
- * @param processes the ID of the agent process that each member had at the beginning
+ * @param processes the random ID of each member's agent at the beginning. It changes with each start
  * @param exiting the member whose old process is told to exit
  * @param resuming whether the director is leaving the pause; see {@link #seenBy}
  */

@@ -6,7 +6,7 @@ import com.fasterxml.jackson.annotation.JsonEnumDefaultValue;
 public enum OperationKind {
     SWITCHOVER("switchover"),
     FAILOVER("failover"),
-    PAUSE("change of maintenance mode"),
+    PAUSE("pause or resume"),
     ROLLING_RESTART("rolling restart"),
     AGENT_RESTART("restart of the agents"),
     MAINTENANCE_START("start of maintenance"),

@@ -21,8 +21,8 @@ import org.pgregent.host.net.OwnThreads;
 import org.pgregent.operations.dispatch.MemberCalls;
 
 /**
- * Keeps the members' events alike. A member announces that it has new events, and the others then read them. So no
- * caller can insert an event, the DCS is not needed, and an idle cluster exchanges nothing. Thread-safe.
+ * Replicates the events between the members. A member announces that it has new events, and the others then read them.
+ * So no caller can insert an event, the DCS is not needed, and an idle cluster exchanges nothing. Thread-safe.
  */
 final class EventExchange {
     private static final Duration TIMEOUT = Duration.ofSeconds(3);

@@ -37,7 +37,7 @@ public final class EventLog {
     private static final Comparator<Event> BY_TIME =
             Comparator.comparing(Event::time).thenComparing(Event::id);
 
-    /** Orders the accounts of one event, the best first. All members choose the same. */
+    /** Orders the copies of one event, the most complete first. All members choose the same. */
     private static final Comparator<Event> BEST_FIRST = Comparator.comparing(
                     (Event event) -> event.durationMillis().isEmpty())
             .thenComparing(event -> event.caller().isEmpty())
@@ -79,10 +79,10 @@ public final class EventLog {
         }
     }
 
-    /** Adds any member's account of an event, and returns whether it has told anything new. */
-    synchronized boolean merge(Event account) {
-        Optional<Event> known = find(account.id());
-        Event merged = known.map(other -> combined(other, account)).orElse(account);
+    /** Adds any member's copy of an event, and returns whether the log has changed. */
+    synchronized boolean merge(Event copy) {
+        Optional<Event> known = find(copy.id());
+        Event merged = known.map(other -> combined(other, copy)).orElse(copy);
         if (known.equals(Optional.of(merged))) {
             return false;
         }
@@ -94,9 +94,9 @@ public final class EventLog {
         return true;
     }
 
-    private static Event combined(Event known, Event account) {
-        Event best = BEST_FIRST.compare(known, account) <= 0 ? known : account;
-        return withCaller(best, best.caller().or(known::caller).or(account::caller));
+    private static Event combined(Event known, Event copy) {
+        Event best = BEST_FIRST.compare(known, copy) <= 0 ? known : copy;
+        return withCaller(best, best.caller().or(known::caller).or(copy::caller));
     }
 
     static Event withCaller(Event event, Optional<String> caller) {

@@ -28,7 +28,7 @@ import org.pgregent.operations.dispatch.GenerationReport;
 import org.pgregent.operations.dispatch.OperationDirectory;
 
 /**
- * Words this member's events. Several members may record the same event; its ID lets {@link EventLog} keep one.
+ * Creates this member's events. Several members may record the same event; its ID lets {@link EventLog} keep one.
  * Thread-safe, and no method waits for I/O.
  */
 public final class EventRecorder implements Audit {

@@ -99,7 +99,10 @@ public final class AgentRestarts {
         return new RunningAgent(process, Agent.OWN_VERSION, ready);
     }
 
-    /** A restart has no operation if that could not be saved, or if another member has become the leader. */
+    /**
+     * Starts an operation for a restart that is in the DCS but is not running here. This happens if the operation could
+     * not be saved, or after a leader change.
+     */
     private void adoptUnattendedRestart(Cycle cycle) {
         ClusterView view = cycle.cluster();
         boolean isResponsible = AgentRestart.in(view.dynamicConfig())
@@ -180,7 +183,7 @@ public final class AgentRestarts {
     }
 
     /**
-     * Tells the next agent to exit if its turn has come, and throws until all are back.
+     * Requests the next agent's exit. Throws a RefusedException, which {@link Waiting} retries, until all are back.
      *
      * @param versions receives the version of each agent that is back
      */
