@@ -54,6 +54,20 @@ class RoutineTest {
                 .doesNotContain(standbys.get(0).name(), "null");
     }
 
+    /** The timers are those of {@code regent init}. {@code bin/bench init} does the same to real processes. */
+    @Test
+    void aMachineThatFreezesForFourSecondsStaysThePrimary() {
+        begin(QUORUM + ",failsafe");
+        long postmaster = leader.postgres().postmaster;
+        for (int round = 0; round < 10; round++) {
+            cluster.scheduler().runUntil(cluster.scheduler().now() + round * SECOND / 10);
+            leader.freezeMachine(cluster.scheduler().now() + 4 * SECOND);
+            run(20);
+        }
+        assertThat(cluster.primary()).contains(leader);
+        assertThat(leader.postgres().postmaster).isEqualTo(postmaster);
+    }
+
     @Test
     void anAgentThatDiesAsItsPauseEndsLeavesNoSecondPrimary() {
         endPauseAndDie(true);
