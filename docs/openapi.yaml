@@ -138,6 +138,77 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /regent/v1/events:
+    get:
+      operationId: "events"
+      description: "Lists the recent events of all members. This also works without\
+        \ a quorum."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EventList"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/report:
+    get:
+      operationId: "report"
+      description: "Returns a member's part of a bug report; here the default is the\
+        \ member that is asked. This also works without a quorum."
+      tags:
+      - "clients"
+      x-access: "authenticated"
+      parameters:
+      - name: "member"
+        in: "query"
+        required: false
+        description: "by default the leader"
+        schema:
+          type: "string"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ReportPart"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/webhook-test:
+    post:
+      operationId: "test_webhook"
+      description: "Makes every member send a message to its webhook."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Completed"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /regent/v1/switchover:
     post:
       operationId: "switchover"
@@ -319,6 +390,108 @@ paths:
           application/json:
             schema:
               $ref: "#/components/schemas/RestartRequest"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/agent-restart:
+    post:
+      operationId: "restart_agents"
+      description: "Restarts the agents one at a time, which activates a newly installed\
+        \ version. PostgreSQL keeps running."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/maintenance/start:
+    post:
+      operationId: "start_maintenance"
+      description: "Moves the leader role and the reads away from a machine, and ends\
+        \ when that machine may be rebooted."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MaintenanceStart"
+      responses:
+        "202":
+          description: "Admitted"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/OperationStatus"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/maintenance/end:
+    post:
+      operationId: "end_maintenance"
+      description: "Waits until a machine has caught up, and returns it to service."
+      tags:
+      - "clients"
+      x-access: "administrator"
+      x-result:
+        $ref: "#/components/schemas/Completed"
+      parameters:
+      - name: "id"
+        in: "query"
+        description: "the ID for the operation that the request starts. A second request\
+          \ with this ID returns the same operation"
+        schema:
+          type: "string"
+          pattern: "^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$"
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/MaintenanceEnd"
       responses:
         "202":
           description: "Admitted"
@@ -898,6 +1071,129 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/agent:
+    get:
+      operationId: "agent"
+      description: "Describes the agent's process."
+      tags:
+      - "agents"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RunningAgent"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/restart-check:
+    get:
+      operationId: "check_restart"
+      description: "Describes the agent's process, or refuses if the agent would not\
+        \ come back after an exit."
+      tags:
+      - "agents"
+      x-access: "administrator"
+      parameters: []
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/RunningAgent"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/events/read:
+    post:
+      operationId: "read_events"
+      description: "Returns the events that this member has recorded or received after\
+        \ a position."
+      tags:
+      - "agents"
+      x-access: "viewer"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EventCursor"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/EventPage"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/events/announce:
+    post:
+      operationId: "announce_events"
+      description: "Makes this member read the events of another."
+      tags:
+      - "agents"
+      x-access: "viewer"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/EventSource"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Empty"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
+  /regent/v1/peer/events/config:
+    post:
+      operationId: "claim_config"
+      description: "Records that the caller has just written this configuration directly\
+        \ to the DCS."
+      tags:
+      - "agents"
+      x-access: "administrator"
+      parameters: []
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: "#/components/schemas/ConfigVersion"
+      responses:
+        "200":
+          description: "Done"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Empty"
+        default:
+          description: "The status follows from the reason"
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/Problem"
   /regent/check-config:
     post:
       operationId: "check_config"
@@ -1334,6 +1630,33 @@ components:
       required:
       - "type"
       - "summary"
+    Condition:
+      description: "The health of the cluster, without the texts that change all the\
+        \ time."
+      type: "object"
+      properties:
+        state:
+          type: "string"
+          enum:
+          - "OK"
+          - "DEGRADED"
+          - "DOWN"
+          - "UNKNOWN"
+        status:
+          type: "string"
+          enum:
+          - "ok"
+          - "warning"
+          - "critical"
+        problems:
+          type: "array"
+          items:
+            type: "string"
+          description: "the code of each warning and critical problem, followed by\
+            \ the member concerned, if any"
+      required:
+      - "state"
+      - "status"
     ConfigChange:
       description: "A change of the dynamic configuration. Every member checks it\
         \ before it is written."
@@ -1389,6 +1712,14 @@ components:
           type: "object"
           additionalProperties: {}
           description: "the section postgresql.backup, if it has changed"
+    ConfigVersion:
+      description: "Names a version of the /config key."
+      type: "object"
+      properties:
+        version:
+          type: "string"
+      required:
+      - "version"
     Confirmation:
       description: "A request to carry out a plan. It is refused if the data generation,\
         \ or another basis of the plan, has changed."
@@ -1607,6 +1938,102 @@ components:
       - "time"
       - "timeline"
       - "bytes"
+    Event:
+      description: "Something that has happened in the cluster. It contains no secret."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          description: "the same on all members"
+        time:
+          type: "string"
+          format: "date-time"
+        category:
+          type: "string"
+          enum:
+          - "leader"
+          - "health"
+          - "operation"
+          - "config"
+          - "access"
+          - "unknown"
+        member:
+          type: "string"
+          description: "the member that has recorded it"
+        summary:
+          type: "string"
+          description: "a sentence for the operator. Its wording may change"
+        details:
+          type: "array"
+          items:
+            type: "string"
+          description: "further lines, such as a cause or the changed settings"
+        caller:
+          type: "string"
+          description: "the address from which it was requested, with the user name\
+            \ that the client has stated"
+        duration_millis:
+          type: "integer"
+          format: "int64"
+          description: "present once an operation or a leader change has ended"
+        health:
+          allOf:
+          - $ref: "#/components/schemas/Condition"
+          description: "present for a change of health"
+      required:
+      - "id"
+      - "time"
+      - "category"
+      - "member"
+      - "summary"
+    EventCursor:
+      description: "A position in a member's events."
+      type: "object"
+      properties:
+        log:
+          type: "string"
+          description: "identifies the agent's process. With any other value, the\
+            \ position is the beginning"
+        sequence:
+          type: "integer"
+          format: "int64"
+      required:
+      - "log"
+      - "sequence"
+    EventList:
+      description: "The recent events, the oldest first."
+      type: "object"
+      properties:
+        events:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Event"
+        omissions:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Problem"
+          description: "the members that did not answer. Their latest events may be\
+            \ missing"
+    EventPage:
+      description: "Some of a member's events."
+      type: "object"
+      properties:
+        events:
+          type: "array"
+          items:
+            $ref: "#/components/schemas/Event"
+        next:
+          $ref: "#/components/schemas/EventCursor"
+      required:
+      - "next"
+    EventSource:
+      description: "Names a member that has new events."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+      required:
+      - "member"
     GenerationRef:
       description: "Names the restore that will begin this generation."
       type: "object"
@@ -1717,6 +2144,9 @@ components:
           - "agent_cannot_query"
           - "paused_without_agent"
           - "paused"
+          - "agents_restarting"
+          - "agent_restart_without_primary"
+          - "node_in_maintenance"
           - "restart_pending"
           - "pooler_down"
           - "pooler_cannot_enforce_rule"
@@ -1732,12 +2162,17 @@ components:
           - "setting_ignored"
           - "database_read_only"
           - "hba_invalid"
+          - "webhook_failing"
+          - "webhook_missing"
           - "output_plugin_untrusted"
           - "slot_lost"
           - "slot_retains_wal"
           - "no_synchronous_standby"
           - "commits_wait_for_standby"
           - "versions_differ"
+          - "architectures_differ"
+          - "collations_differ"
+          - "extensions_differ"
           - "wraparound_near"
           - "wraparound_reached"
           - "unknown"
@@ -1851,6 +2286,32 @@ components:
       required:
       - "kind"
       - "description"
+    MaintenanceEnd:
+      description: "Returns a machine to service."
+      type: "object"
+      properties:
+        node:
+          type: "string"
+        no_wait:
+          type: "boolean"
+          description: "only remove the mark, as for a machine that is gone for good"
+      required:
+      - "node"
+    MaintenanceStart:
+      description: "Prepares a machine for a reboot."
+      type: "object"
+      properties:
+        node:
+          type: "string"
+          description: "the name of a member or a witness"
+        accept_quorum_loss:
+          type: "boolean"
+          description: "go on although the DCS has no majority without this machine"
+        accept_no_synchronous_standby:
+          type: "boolean"
+          description: "go on although no synchronous standby remains"
+      required:
+      - "node"
     ManualFailover:
       description: "The promotion of a standby, even if the cluster has no leader.\
         \ With asynchronous replication, the commits that the standby has not received\
@@ -1959,6 +2420,12 @@ components:
           description: "the port of its pooler, if the pooler accepts clients"
         backup:
           type: "string"
+        extensions:
+          type: "object"
+          additionalProperties:
+            type: "string"
+          description: "the extensions that its databases have, with the version of\
+            \ their files on this node"
       required:
       - "postgres"
     OldDataRemoval:
@@ -2018,6 +2485,9 @@ components:
           - "failover"
           - "pause"
           - "rolling_restart"
+          - "agent_restart"
+          - "maintenance_start"
+          - "maintenance_end"
           - "backup"
           - "drill"
           - "restore_copy"
@@ -2120,6 +2590,9 @@ components:
           - "failover"
           - "pause"
           - "rolling_restart"
+          - "agent_restart"
+          - "maintenance_start"
+          - "maintenance_end"
           - "backup"
           - "drill"
           - "restore_copy"
@@ -2247,6 +2720,25 @@ components:
           type: "boolean"
           description: "only distribute the copy. A later request without this switches\
             \ to it"
+    ReportPart:
+      description: "One member's part of a bug report. It has neither secrets nor\
+        \ SQL text."
+      type: "object"
+      properties:
+        member:
+          type: "string"
+        files:
+          type: "object"
+          additionalProperties:
+            type: "string"
+          description: "the content of each file, by its name"
+        members:
+          type: "array"
+          items:
+            type: "string"
+          description: "the members that this one knows of"
+      required:
+      - "member"
     RepositoryAccess:
       description: "The location and the credentials of a repository, which stores\
         \ backups and archived WAL."
@@ -2462,6 +2954,21 @@ components:
       - $ref: "#/components/schemas/UpgradeFindings"
       discriminator:
         propertyName: "type"
+    RunningAgent:
+      description: "The process of a member's agent."
+      type: "object"
+      properties:
+        id:
+          type: "string"
+          description: "changes with each start"
+        version:
+          type: "string"
+        ready:
+          type: "boolean"
+          description: "whether it reaches the DCS, and its PostgreSQL runs"
+      required:
+      - "id"
+      - "version"
     S3:
       description: "The server and the keys of a bucket."
       type: "object"
