@@ -77,8 +77,10 @@ public final class LeaderEvents {
     private void recordPromotion(Cycle cycle) {
         String role = cycle.cluster().isStandbyCluster() ? "standby leader" : "primary";
         List<String> details = new ArrayList<>();
-        causes.lastCause().filter(any -> measured.isPresent()).ifPresent(cause -> details.add("Cause: " + cause + "."));
-        measured.map(LeaderEvents::phasesOf).ifPresent(details::add);
+        if (measured.isPresent()) {
+            causes.lastCause().ifPresent(cause -> details.add("Cause: " + cause + "."));
+            details.add(phasesOf(measured.get()));
+        }
         String how = measured.map(change -> " in a " + change.kind().label() + " from " + change.from())
                 .orElse("");
         recorder.leaderChange(me + " was promoted to " + role + how + ".", details, measured.map(LeaderChange::total));

@@ -53,7 +53,7 @@ public final class EventRecorder implements Audit {
         this.log = log;
     }
 
-    /** Records the changes in the DCS, whoever has written them. */
+    /** Records the changes in the DCS, including those that other programs have written. */
     public void onCycle(Cycle cycle) {
         ClusterView cluster = cycle.cluster();
         if (!cluster.reachable()) {

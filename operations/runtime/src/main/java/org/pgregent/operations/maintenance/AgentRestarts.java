@@ -209,9 +209,11 @@ public final class AgentRestarts {
     }
 
     private AgentRestart stillWanted(ClusterView view) throws AdminException {
-        AgentRestart restart = AgentRestart.in(view.dynamicConfig())
-                .filter(any -> ClusterJson.isPaused(view))
-                .orElseThrow(() -> new FailedException("the pause was ended meanwhile"));
+        Optional<AgentRestart> recorded = AgentRestart.in(view.dynamicConfig());
+        if (recorded.isEmpty() || !ClusterJson.isPaused(view)) {
+            throw new FailedException("the pause was ended meanwhile");
+        }
+        AgentRestart restart = recorded.get();
         boolean anotherLeads =
                 view.leader().isPresent() && !view.isLeader(cluster().me());
         if (!directs(restart) || anotherLeads) {

@@ -32,10 +32,8 @@ final class CatchUp {
         MemberView member = cluster.member(name)
                 .orElseThrow(() -> new RefusedException("the agent of " + name + " is not running"));
         // A standby that may not be promoted can delay its replay on purpose.
-        Lsn position = member.replayed()
-                .filter(any -> !member.tags().noFailover())
-                .or(member::position)
-                .orElse(Lsn.ZERO);
+        Optional<Lsn> replayed = member.tags().noFailover() ? Optional.empty() : member.replayed();
+        Lsn position = replayed.or(member::position).orElse(Lsn.ZERO);
         advanced = position.isAfter(reached) || member.state().equals("creating replica");
         reached = Lsn.max(reached, position);
         require(member.isRunning(), "PostgreSQL on " + name + " is in the state '" + member.state() + "'");
