@@ -3,8 +3,8 @@ package org.pgregent.core.model;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Optional;
-import java.util.SortedMap;
 import java.util.TreeMap;
 
 /**
@@ -17,7 +17,7 @@ import java.util.TreeMap;
  * @param resuming whether the director is leaving the pause; see {@link #seenBy}
  */
 public record AgentRestart(
-        String director, SortedMap<String, String> processes, Optional<String> exiting, boolean resuming) {
+        String director, NavigableMap<String, String> processes, Optional<String> exiting, boolean resuming) {
     public static final String KEY = "regent_agent_restart";
 
     /**
@@ -33,7 +33,7 @@ public record AgentRestart(
         if (!(fields.get("director") instanceof String director)) {
             return Optional.empty();
         }
-        SortedMap<String, String> processes = new TreeMap<>();
+        NavigableMap<String, String> processes = new TreeMap<>();
         new DynamicConfig(fields)
                 .section("processes")
                 .forEach((member, process) -> processes.put(member, String.valueOf(process)));

@@ -75,7 +75,7 @@ public final class Webhook {
     /** Posts the waiting events, and returns the time until the next attempt. */
     Duration deliver() throws InterruptedException {
         try {
-            for (Event event : waiting) {
+            for (Event event = waiting.peek(); event != null; event = waiting.peek()) {
                 if (isConfigured() && !isSuperseded(event)) {
                     post(String.join("\n", event.lines()), Optional.of(event));
                 }

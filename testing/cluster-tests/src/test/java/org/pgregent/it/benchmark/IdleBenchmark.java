@@ -25,7 +25,7 @@ final class IdleBenchmark {
                 before.put(node, processorTime(machines.agent(node)));
             }
             Thread.sleep(period.toMillis());
-            System.out.println("| Agent | CPU, % of a core | Resident MB | Of which anonymous | Threads |");
+            System.out.println("| Agent | CPU, percent of a core | Resident MB | Of which anonymous | Threads |");
             System.out.println("| --- | --- | --- | --- | --- |");
             for (DemoNode node : machines.harness.nodes()) {
                 ProcessHandle agent = machines.agent(node);
