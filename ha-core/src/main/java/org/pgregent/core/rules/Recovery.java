@@ -72,8 +72,7 @@ final class Recovery {
             return Optional.empty();
         }
         if (s.iLead() && AgentRestart.ownsPause(s.cluster().dynamicConfig())) {
-            // No operator has stopped it. After the pause it is started in place, which unlike a failover loses
-            // nothing.
+            // No operator has stopped it. Unlike a failover, a start in place after the pause loses nothing.
             return s.waitBecause("postgres is not running:"
                     + " keeping the leader key until the restart of the agents has ended its pause");
         }

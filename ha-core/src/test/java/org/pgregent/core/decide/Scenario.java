@@ -11,6 +11,7 @@ import java.util.OptionalInt;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.stream.Stream;
+import org.pgregent.core.model.AgentRestart;
 import org.pgregent.core.model.ClientsView;
 import org.pgregent.core.model.ClusterView;
 import org.pgregent.core.model.DrainKey;
@@ -245,6 +246,8 @@ final class Scenario {
                                 }));
                 config.put(name, slots);
                 postgresql.put("parameters", Map.of("wal_level", "logical"));
+            } else if (name.equals(AgentRestart.KEY)) {
+                config.put(name, Map.of("director", value));
             } else if (name.equals("ignore_slots")) {
                 config.put(name, List.of(tags(value)));
             } else {
