@@ -64,6 +64,7 @@ class KeysTakeEffectTest {
             Map.entry("postgresql.bin_dir", "/x/b"),
             Map.entry("postgresql.pgpass", "/x/p"),
             Map.entry("regent.minimum_ttl", 7),
+            Map.entry("regent.webhook", "https://alerts.example.com/hook"),
             Map.entry("regent.drain_timeout", "500ms"),
             Map.entry("regent.poolers", List.of(Map.of("console", "host=b"))),
             Map.entry("log.dir", System.getProperty("java.io.tmpdir")));
